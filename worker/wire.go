@@ -37,7 +37,7 @@ import (
 	"github.com/ichor-project/ichor/internal/specs/check"
 	"github.com/ichor-project/ichor/worker/adapter"
 	"github.com/ichor-project/ichor/worker/controller"
-	"github.com/ichor-project/ichor/workflows"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // newResolver returns a resolver for the references in specs. The author of a spec chooses what the
@@ -73,7 +73,7 @@ func settingsResolver(st *store.Store) secrets.Resolver {
 }
 
 // newActivities creates the activities with clients of all outside systems.
-func newActivities(c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client, owned *ownership) workflows.Activities {
+func newActivities(c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client, owned *ownership) runbook.Activities {
 	kept, stores, configs := newFencedStore(adapter.Store{Store: st}, owned), newBackupStores(c, st), sys.Configs
 	resolver, files, factory, machines := sys.Secrets, sys.Files, factoryAdapter{sys.Factory}, sys.Machines
 	accounts := registry.WithPools(sys.Clouds, &poolStore{bodies: st, claims: st.Claims(), clusters: kept}, machines)
@@ -96,7 +96,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now, Clouds: accounts, References: resolver,
 		Policies: sharedRoles, Roles: ownRoles, Namespace: kept.namespace, Claims: st.Claims(), Databases: databases,
 	}
-	return workflows.Activities{
+	return runbook.Activities{
 		Records: records,
 		Imports: &talosact.Imports{Records: records, Checker: check.Checker{}, Machines: machines, Kube: kube},
 		Cloud: &cloudact.Cloud{

@@ -26,6 +26,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/workflows"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 func TestConfigReportsEveryProblemAtOnce(t *testing.T) {
@@ -132,7 +133,7 @@ func TestRegistrationOnARealWorker(t *testing.T) {
 	}
 	defer c.Close()
 	w := worker.New(c, api.TaskQueue, worker.Options{})
-	workflows.Register(w, workflows.Activities{
+	workflows.Register(w, runbook.Activities{
 		Records: &activities.Records{}, Cloud: &cloudact.Cloud{}, Watch: &watch.Watch{}, Talos: &talosact.Talos{},
 		Kube: &kubeact.Kube{}, Sweeps: &sweep.Sweeps{}, Locks: &temporalact.Locks{},
 	})
@@ -141,7 +142,7 @@ func TestRegistrationOnARealWorker(t *testing.T) {
 			t.Error("a second registration of the same names did not panic")
 		}
 	}()
-	workflows.Register(w, workflows.Activities{
+	workflows.Register(w, runbook.Activities{
 		Records: &activities.Records{}, Cloud: &cloudact.Cloud{}, Watch: &watch.Watch{}, Talos: &talosact.Talos{},
 		Kube: &kubeact.Kube{}, Sweeps: &sweep.Sweeps{}, Locks: &temporalact.Locks{},
 	})

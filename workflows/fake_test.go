@@ -32,6 +32,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // fakeWorld is a cloud, a store and a cluster in memory, which is enough to run complete workflows with
@@ -448,12 +449,12 @@ func (w *fakeWorld) Publish(_ context.Context, u plan.NoticesUpdate) error {
 	return nil
 }
 
-func (w *fakeWorld) activities() Activities {
+func (w *fakeWorld) activities() runbook.Activities {
 	t := wire.DefaultTiming()
 	t.Poll = cmp.Or(w.poll, 10*time.Millisecond)
 	kube := &activities.KubeClients{Store: fakeStore{w}, Kube: fakeKube{w: w}, Secrets: w, Machines: fakeMachines{w: w}}
 	etcd := &etcdact.Etcd{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t}
-	return Activities{
+	return runbook.Activities{
 		Records:   &activities.Records{Store: fakeStore{w}, Checker: w, Configs: w, Now: time.Now},
 		Cloud:     &cloudact.Cloud{Clouds: w, Store: fakeStore{w}, Configs: w, Factory: w, Timing: t, Secrets: w},
 		Watch:     &watch.Watch{Clouds: w, Kube: kube, Timing: t},

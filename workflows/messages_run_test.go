@@ -96,7 +96,7 @@ func (r receiver) run(t *testing.T, input []any, messages ...delivery) outcome {
 			DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&isolation{answers: r.answers, effects: &o.Effects}},
 		})
 		env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: r.id, TaskQueue: api.TaskQueue})
-		Register(onlyWorkflows{env}, Activities{})
+		Register(onlyWorkflows{env}, runbook.Activities{})
 		if r.prepare != nil {
 			r.prepare(env)
 		}

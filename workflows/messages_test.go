@@ -162,7 +162,7 @@ func (w *workflowNames) RegisterWorkflowWithOptions(_ any, o workflow.RegisterOp
 // TestEveryMessageIsUnderstoodOrRefused takes every input, signal and update of every workflow. One without a row fails it.
 func TestEveryMessageIsUnderstoodOrRefused(t *testing.T) {
 	var all workflowNames
-	Register(&all, Activities{})
+	Register(&all, runbook.Activities{})
 	for _, kind := range all.kinds {
 		if !slices.ContainsFunc(receivers(), func(r receiver) bool { return r.kind == kind }) {
 			t.Errorf("%s has no row", kind)

@@ -6,25 +6,6 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/activities/addons"
-	backupact "github.com/ichor-project/ichor/activities/backup"
-	"github.com/ichor-project/ichor/activities/cloudact"
-	"github.com/ichor-project/ichor/activities/datastore"
-	driftact "github.com/ichor-project/ichor/activities/drift"
-	"github.com/ichor-project/ichor/activities/etcdact"
-	"github.com/ichor-project/ichor/activities/kubeact"
-	"github.com/ichor-project/ichor/activities/manifestact"
-	"github.com/ichor-project/ichor/activities/notify"
-	"github.com/ichor-project/ichor/activities/preflight"
-	"github.com/ichor-project/ichor/activities/roles"
-	rotateact "github.com/ichor-project/ichor/activities/rotate"
-	sourceact "github.com/ichor-project/ichor/activities/source"
-	sweepact "github.com/ichor-project/ichor/activities/sweep"
-	"github.com/ichor-project/ichor/activities/talosact"
-	"github.com/ichor-project/ichor/activities/temporalact"
-	"github.com/ichor-project/ichor/activities/versionact"
-	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/apply"
 	"github.com/ichor-project/ichor/workflows/backup"
@@ -47,36 +28,9 @@ type Registry interface {
 	worker.ActivityRegistry
 }
 
-// Activities are the instances that a worker runs.
-type Activities struct {
-	Records   *activities.Records
-	Cloud     *cloudact.Cloud
-	Watch     *watch.Watch
-	Talos     *talosact.Talos
-	Etcd      *etcdact.Etcd
-	Kube      *kubeact.Kube
-	Versions  *versionact.Versions
-	Preflight *preflight.Preflight
-	Groups    *temporalact.Groups
-	Sweeps    *sweepact.Sweeps
-	Locks     *temporalact.Locks
-	Sources   *sourceact.Sources
-	Notices   *notify.Notices
-	Backups   *backupact.Backups
-	Rotations *rotateact.Rotations
-	Manifests *manifestact.Manifests
-	Addons    *addons.Addons
-	Roles     *roles.Roles
-	Drift     *driftact.Drift
-	Snapshots *backupact.Snapshots
-	Restores  *backupact.Restores
-	Imports   *talosact.Imports
-	Datastore *datastore.Datastore
-}
-
 // Register registers every workflow under its public name, with the signals that it takes, and every activity. A
 // name that is used twice panics.
-func Register(r Registry, a Activities) {
+func Register(r Registry, a runbook.Activities) {
 	register := func(name string, run any) { r.RegisterWorkflowWithOptions(run, workflow.RegisterOptions{Name: name}) }
 	register(api.TypeProvisionCluster, runbook.Receiving(runbook.Announcing(lifecycle.ProvisionCluster), runbook.Signals...))
 	register(api.TypeDeleteCluster, runbook.Receiving(runbook.Announcing(lifecycle.DeleteCluster), runbook.Signals...))

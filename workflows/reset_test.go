@@ -91,7 +91,7 @@ func (b buttons) replays(id, run string) {
 	Register(onlyWorkflows{struct {
 		worker.WorkflowRegistry
 		worker.ActivityRegistry
-	}{WorkflowRegistry: r}}, Activities{})
+	}{WorkflowRegistry: r}}, runbook.Activities{})
 	b.must(r.ReplayWorkflowHistoryWithOptions(noLog, &historypb.History{Events: b.history(id, run)},
 		worker.ReplayWorkflowHistoryOptions{OriginalExecution: workflow.Execution{ID: id, RunID: run}}))
 }

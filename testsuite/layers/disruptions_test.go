@@ -76,17 +76,17 @@ func TestDisruptionsPassTheirLimits(t *testing.T) {
 
 func TestBypassedLimitsAreFound(t *testing.T) {
 	const source = `package p
-func a() { runbook.Do(ctx, &c, opts, runbook.ATalos.RebootNode, in) }
-func b() { workflow.ExecuteActivity(ctx, AKube.DrainNode, in) }
+func a() { runbook.Do(ctx, &c, opts, runbook.A.Talos.RebootNode, in) }
+func b() { workflow.ExecuteActivity(ctx, A.Kube.DrainNode, in) }
 func c() { workflow.ExecuteActivity(ctx, "DeleteMachine", in) }
-func d() { drain := runbook.AKube.DrainNode; runbook.Call(ctx, &c, opts, drain, in) }
+func d() { drain := runbook.A.Kube.DrainNode; runbook.Call(ctx, &c, opts, drain, in) }
 func e() { workflow.SignalExternalWorkflow(ctx, id, "", api.SignalSetTarget, req) }
 func f() { workflow.ExecuteChildWorkflow(ctx, upgrade.UpgradeNode, in) }
-func g() { runbook.DoDisruptive(ctx, c.Continued(plan.ForChange), opts, runbook.ATalos.RebootNode, in) }
-var h = runbook.ACloud.DeleteMachines
+func g() { runbook.DoDisruptive(ctx, c.Continued(plan.ForChange), opts, runbook.A.Talos.RebootNode, in) }
+var h = runbook.A.Cloud.DeleteMachines
 func fine() {
-	runbook.DoDisruptive(ctx, x, opts, runbook.ATalos.RebootNode, in)
-	runbook.Call(ctx, &c, opts, runbook.ATalos.ObserveNodes, in)
+	runbook.DoDisruptive(ctx, x, opts, runbook.A.Talos.RebootNode, in)
+	runbook.Call(ctx, &c, opts, runbook.A.Talos.ObserveNodes, in)
 	x.Signal(ctx, id, api.SignalEnd, req)
 	l.DeleteMachines(ctx, x, machines, true)
 }
@@ -135,7 +135,7 @@ func bypasses(f *ast.File) (out []bypass) {
 func disruptionIn(n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.SelectorExpr:
-		if holder := nameOf(n.X); strings.HasPrefix(holder, "A") && slices.Contains(disruptiveActivities, n.Sel.Name) {
+		if holder, ok := n.X.(*ast.SelectorExpr); ok && nameOf(holder.X) == "A" && slices.Contains(disruptiveActivities, n.Sel.Name) {
 			return n.Sel.Name
 		}
 	case *ast.CallExpr:

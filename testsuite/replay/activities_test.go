@@ -4,13 +4,13 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/ichor-project/ichor/workflows"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // A run that has scheduled an activity stops if the next worker lacks it.
 func TestActivitiesOfHistoriesAreRegistered(t *testing.T) {
 	known := map[string]bool{}
-	for field := range reflect.TypeFor[workflows.Activities]().Fields() {
+	for field := range reflect.TypeFor[runbook.Activities]().Fields() {
 		for method := range field.Type.Methods() {
 			known[method.Name] = true
 		}

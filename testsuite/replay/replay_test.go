@@ -22,6 +22,7 @@ import (
 
 	"github.com/ichor-project/ichor/testsuite/canary"
 	"github.com/ichor-project/ichor/workflows"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // registry passes workflows on to a replayer and lists their names. A replay
@@ -47,7 +48,7 @@ func newRegistry(t *testing.T) *registry {
 		t.Fatal(err)
 	}
 	r := &registry{WorkflowReplayer: replayer}
-	workflows.Register(r, workflows.Activities{})
+	workflows.Register(r, runbook.Activities{})
 	return r
 }
 

@@ -48,7 +48,7 @@ func (a *releases) beginAddons(ctx workflow.Context, before cluster.Spec) error 
 	if len(names) == 0 || !changed {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting("apply addons before manifests", a.book.Timing().Joined), runbook.AAddons.InstallAddons,
+	_, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting("apply addons before manifests", a.book.Timing().Joined), runbook.A.Addons.InstallAddons,
 		addons.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Begin: true, NoHooks: true, Patience: a.addonPatience()})
 	if err != nil && ctx.Err() == nil {
 		workflow.GetLogger(ctx).Warn("addons are applied after the manifests", "error", runbook.MessageOf(err))
@@ -94,7 +94,7 @@ func (a *releases) addonPatience() time.Duration { return 90 * a.book.Timing().B
 // applyAddons applies addons. The upgrade is blocked while they are stuck.
 func (a *releases) applyAddons(ctx workflow.Context, in addons.InstallAddonsInput) (out addons.InstallAddonsResult, err error) {
 	install := func() error {
-		out, err = runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepAddons, a.book.Timing().Joined), runbook.AAddons.InstallAddons, in)
+		out, err = runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepAddons, a.book.Timing().Joined), runbook.A.Addons.InstallAddons, in)
 		return err
 	}
 	if in.Patience = a.addonPatience(); install() == nil && out.Stuck != "" {
@@ -128,7 +128,7 @@ func (a *releases) wereApplied(workflow.Context) bool { return len(a.applied) > 
 
 // await waits until the addons that this run has applied are healthy.
 func (a *releases) await(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepHealth, a.book.Timing().Joined), runbook.AAddons.WaitAddons,
+	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepHealth, a.book.Timing().Joined), runbook.A.Addons.WaitAddons,
 		addons.WaitAddonsInput{Ref: a.book.Ref(), Names: a.applied})
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -161,7 +161,7 @@ func (a *releases) prunedAddons(ctx workflow.Context) []string {
 
 func (a *releases) pruneAddons(ctx workflow.Context, names []string) error {
 	a.state.Begun = true
-	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Refusable(stepPruneAddons, a.book.Timing().Joined), runbook.AAddons.PruneAddons,
+	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Refusable(stepPruneAddons, a.book.Timing().Joined), runbook.A.Addons.PruneAddons,
 		addons.PruneAddonsInput{Ref: a.book.Ref(), Names: names})
 	if err != nil {
 		return err

@@ -100,7 +100,7 @@ func (a *application) begin(ctx workflow.Context) error {
 // find reads the record, and refuses what was reviewed for another one.
 func (a *application) find(ctx workflow.Context) error {
 	name := a.in.Metadata.Name
-	rec, err := runbook.Call(ctx, &a.Caller, a.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: name})
+	rec, err := runbook.Call(ctx, &a.Caller, a.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: name})
 	if err != nil && runbook.KindOf(err) != fault.NotFound {
 		return err
 	}
@@ -122,7 +122,7 @@ func (a *application) enableRepair(ctx workflow.Context) error {
 	if !a.record.Temporal.RepairOff {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &a.Caller, a.Short("enable repair"), runbook.ARecords.UpdateRecord, activities.RecordChange{Ref: a.record.Ref, RepairOn: true})
+	_, err := runbook.Call(ctx, &a.Caller, a.Short("enable repair"), runbook.A.Records.UpdateRecord, activities.RecordChange{Ref: a.record.Ref, RepairOn: true})
 	return err
 }
 
@@ -187,7 +187,7 @@ func (a *application) isUnchanged(ctx workflow.Context, r api.UpgradeResult) (bo
 	if a.in.State != nil || r.Upgraded+len(r.Reconnected)+len(r.Reduced)+len(r.Bootstrap.Created)+len(r.Bootstrap.Changed) > 0 {
 		return false, nil
 	}
-	rec, err := runbook.Call(ctx, &a.Caller, a.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: r.Cluster.Name})
+	rec, err := runbook.Call(ctx, &a.Caller, a.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: r.Cluster.Name})
 	return rec.UpdatedAt.Equal(a.record.UpdatedAt), err
 }
 

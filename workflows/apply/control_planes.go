@@ -254,7 +254,7 @@ func (m *membership) read(ctx workflow.Context) ([]plan.ControlPlane, error) {
 	if len(m.cluster.Resolved.Spec.ControlPlane.Zones) < 2 {
 		return all, nil
 	}
-	machines, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("find the zones of control planes"), runbook.ACloud.ListMachines,
+	machines, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("find the zones of control planes"), runbook.A.Cloud.ListMachines,
 		cloudact.ListMachinesInput{Cloud: m.book.Spec.Cloud, Owner: cloud.Owner{Cluster: m.book.Ref(), Group: cluster.ControlPlaneGroup}})
 	for i := range all {
 		for _, machine := range machines {
@@ -276,7 +276,7 @@ func readVIPs(ctx workflow.Context, book *runbook.Runbook, all []plan.ControlPla
 			continue
 		}
 		member, _ := book.FindMember(c.ID)
-		faults, err := runbook.Call(ctx, &book.Caller, book.Short("check the link of "+member.Name), runbook.ACloud.FindMachineFaults,
+		faults, err := runbook.Call(ctx, &book.Caller, book.Short("check the link of "+member.Name), runbook.A.Cloud.FindMachineFaults,
 			cloudact.FindMachineFaultsInput{Ref: book.Ref(), Cloud: book.Spec.Cloud, Node: member.Name})
 		if err != nil {
 			return err

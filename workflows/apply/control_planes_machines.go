@@ -28,6 +28,6 @@ func (m machineSettings) wanted() (spec cluster.Spec, differs bool) {
 
 // pin renders a spec with the recorded versions.
 func (m machineSettings) pin(ctx workflow.Context, spec cluster.Spec) (wire.PinnedStage, error) {
-	return runbook.Call(ctx, &m.book.Caller, m.book.Short("render the configs of control planes"), runbook.AVersions.FreezeLeg,
+	return runbook.Call(ctx, &m.book.Caller, m.book.Short("render the configs of control planes"), runbook.A.Versions.FreezeLeg,
 		versionact.PinStageInput{Ref: m.book.Ref(), Spec: spec, To: activities.VersionsOf(m.cluster.Resolved.Record.Pinned)})
 }

@@ -26,7 +26,7 @@ func (m *membership) add(ctx workflow.Context, key, zone string) error {
 	if !m.book.Spec.AddsControlPlanes() {
 		return runbook.Fail(fault.Unsafe, "%s", plan.OnlyByRestore(m.book.Ref().Name))
 	}
-	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("ask for a control plane"), runbook.AGroups.JoinControlPlane,
+	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("ask for a control plane"), runbook.A.Groups.JoinControlPlane,
 		temporalact.JoinInput{Ref: m.book.Ref(), Key: key, Zone: zone})
 	if err != nil {
 		return err
@@ -111,12 +111,12 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 	if err := m.publish(ctx, rest); err != nil {
 		return err
 	}
-	if _, err := runbook.CallDisruptive(ctx, x, m.book.Short("delete "+member.Name), runbook.AGroups.LeaveControlPlane,
+	if _, err := runbook.CallDisruptive(ctx, x, m.book.Short("delete "+member.Name), runbook.A.Groups.LeaveControlPlane,
 		temporalact.LeaveInput{Ref: m.book.Ref(), Machine: id, OutOfEtcd: true}); err != nil {
 		return err
 	}
 	if err := runbook.Do(ctx, &m.book.Caller, m.book.Waiting("wait until "+member.Name+" is deleted", m.book.Timing().Delete),
-		runbook.AGroups.WaitReplaced,
+		runbook.A.Groups.WaitReplaced,
 		temporalact.ReplaceInput{Ref: m.book.Ref(), Group: cluster.ControlPlaneGroup, Machine: id}); err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 func (m *membership) relieve(ctx workflow.Context, x *runbook.Disruption, member api.MemberStatus) error {
 	gate := etcdact.EtcdGateInput{Ref: m.book.Ref(), Nodes: m.members().Targets(), Leaving: member.Name, Permanently: true}
 	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("etcd gate", m.book.Timing().Bootstrap),
-		runbook.AEtcd.WaitEtcdGate, gate); err != nil {
+		runbook.A.Etcd.WaitEtcdGate, gate); err != nil {
 		return err
 	}
 	if err := x.HandOverLeases(ctx, kubeact.HandOverInput{Ref: gate.Ref, Nodes: gate.Nodes, Leaving: member.Name}); err != nil {
@@ -157,7 +157,7 @@ func (m *membership) relieve(ctx workflow.Context, x *runbook.Disruption, member
 	if !member.Ready() {
 		return nil // it may not answer
 	}
-	return runbook.Do(ctx, &m.book.Caller, m.book.Waiting("move etcd leadership", m.book.Timing().Bootstrap), runbook.AEtcd.ForfeitLeadership, gate)
+	return runbook.Do(ctx, &m.book.Caller, m.book.Waiting("move etcd leadership", m.book.Timing().Bootstrap), runbook.A.Etcd.ForfeitLeadership, gate)
 }
 
 // publish makes the endpoint forward to these control planes, and records them.

@@ -27,7 +27,7 @@ func (m *membership) recordAhead(ctx workflow.Context) error {
 	if rec.VersionsAhead == known {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("record the versions of control planes"), runbook.ARecords.UpdateRecord,
+	_, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("record the versions of control planes"), runbook.A.Records.UpdateRecord,
 		activities.RecordChange{Ref: m.book.Ref(), VersionsAhead: rec.VersionsAhead})
 	if err == nil {
 		m.cluster.Resolved.Record.VersionsAhead = rec.VersionsAhead

@@ -44,7 +44,7 @@ func (a *application) correctCloud(ctx workflow.Context) error {
 	}
 	in := groups.CompareInput(a.record)
 	in.Cloud = a.in.Spec.WithDefaults(a.record.Spec.Cloud.Credentials, "").Cloud // it may have other credentials
-	found, err := runbook.Call(ctx, &a.Caller, a.Short("compare the cloud with the record"), runbook.ADrift.CompareCloud, in)
+	found, err := runbook.Call(ctx, &a.Caller, a.Short("compare the cloud with the record"), runbook.A.Drift.CompareCloud, in)
 	if err != nil || len(found.Steps)+len(found.Gone) == 0 && !found.Members {
 		return ctx.Err()
 	}
@@ -100,7 +100,7 @@ func (a *application) replaceGone(ctx workflow.Context, groups runbook.AnsweredG
 		}
 	}
 	for _, m := range gone {
-		err := runbook.Do(ctx, &a.Caller, a.Waiting("wait until "+m.Name+" is replaced", a.Timing().Delete), runbook.AGroups.WaitReplaced,
+		err := runbook.Do(ctx, &a.Caller, a.Waiting("wait until "+m.Name+" is replaced", a.Timing().Delete), runbook.A.Groups.WaitReplaced,
 			temporalact.ReplaceInput{Ref: a.Ref(), Group: m.Group, Machine: m.ID})
 		if err != nil {
 			return runbook.Failed("replace "+m.Name, err)
@@ -113,7 +113,7 @@ func (a *application) replaceGone(ctx workflow.Context, groups runbook.AnsweredG
 // correctNodes gives nodes the labels and taints that they lack and, if that is wanted, applies all manifests and Secrets
 // again. It comes last, when the record has the wanted spec.
 func (a *application) correctNodes(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &a.Caller, a.Short(stepCorrectNodes), runbook.ADrift.RestoreNodes, drift.RestoreNodesInput{Ref: a.Ref()})
+	out, err := runbook.Call(ctx, &a.Caller, a.Short(stepCorrectNodes), runbook.A.Drift.RestoreNodes, drift.RestoreNodesInput{Ref: a.Ref()})
 	if err != nil {
 		return runbook.Failed(stepCorrectNodes, err)
 	}
@@ -124,18 +124,18 @@ func (a *application) correctNodes(ctx workflow.Context) error {
 		return nil
 	}
 	return a.Step(ctx, stepRestore, func(ctx workflow.Context) error {
-		set, err := runbook.Call(ctx, &a.Caller, a.Waiting("secrets", restoreWithin), runbook.AManifests.SetKubeSecrets,
+		set, err := runbook.Call(ctx, &a.Caller, a.Waiting("secrets", restoreWithin), runbook.A.Manifests.SetKubeSecrets,
 			manifestact.SetKubeSecretsInput{Ref: a.Ref()})
 		if err != nil {
 			return err
 		}
-		applied, err := runbook.Call(ctx, &a.Caller, a.Waiting("manifests", restoreWithin), runbook.AManifests.ApplyUpgradeManifests,
+		applied, err := runbook.Call(ctx, &a.Caller, a.Waiting("manifests", restoreWithin), runbook.A.Manifests.ApplyUpgradeManifests,
 			manifestact.ApplyUpgradeManifestsInput{Ref: a.Ref()})
 		a.corrected = append(a.corrected, fmt.Sprintf("manifests (%d) and Secrets (%d)", len(applied.Applied), len(set.Set)))
 		if err != nil || len(a.in.Spec.Addons) == 0 {
 			return err
 		}
-		addons, err := runbook.Call(ctx, &a.Caller, a.Waiting("addons", a.Timing().Joined), runbook.AAddons.InstallAddons,
+		addons, err := runbook.Call(ctx, &a.Caller, a.Waiting("addons", a.Timing().Joined), runbook.A.Addons.InstallAddons,
 			addons.InstallAddonsInput{Ref: a.Ref(), Restore: true})
 		a.corrected = append(a.corrected, fmt.Sprintf("addons (%d)", len(addons.Applied)))
 		for _, p := range addons.Problems {

@@ -71,7 +71,7 @@ func (d *database) connect(ctx workflow.Context) error {
 }
 
 func (d *database) change(ctx workflow.Context) (err error) {
-	d.found, err = runbook.Call(ctx, &d.book.Caller, d.book.Waiting("check the database", databaseWithin), runbook.ADatastore.CompareDatabase,
+	d.found, err = runbook.Call(ctx, &d.book.Caller, d.book.Waiting("check the database", databaseWithin), runbook.A.Datastore.CompareDatabase,
 		datastore.CompareDatabaseInput{DatabaseInput: d.input()})
 	if w := d.found.Warning; w != nil && !slices.Contains(d.outcome.warnings, *w) {
 		d.outcome.warnings = append(d.outcome.warnings, *w)
@@ -136,7 +136,7 @@ func (d *database) refuse() error {
 func (d *database) record(ctx workflow.Context) (err error) {
 	opts := d.book.Waiting("record the database", databaseWithin)
 	opts.RetryPolicy.NonRetryableErrorTypes, opts.WaitForCancellation = []string{string(fault.Conflict)}, true
-	if d.found, err = runbook.Call(ctx, &d.book.Caller, opts, runbook.ADatastore.RecordDatabase, d.input()); err != nil {
+	if d.found, err = runbook.Call(ctx, &d.book.Caller, opts, runbook.A.Datastore.RecordDatabase, d.input()); err != nil {
 		return err
 	}
 	if d.found.Problem != nil {
@@ -163,7 +163,7 @@ func (d *database) take(ctx workflow.Context, s upgradeplan.KineStep) error {
 		d.book.SetDetail(ctx, stepDatabase, "restart kine on %s", s.Node.Name)
 		opts := d.book.Short("restart kine on " + s.Node.Name)
 		opts.RetryPolicy.MaximumAttempts = kineAttempts
-		if err = runbook.DoDisruptive(ctx, x, opts, runbook.ADatastore.RestartKine, in); err == nil {
+		if err = runbook.DoDisruptive(ctx, x, opts, runbook.A.Datastore.RestartKine, in); err == nil {
 			d.state.Reconnected = union(d.state.Reconnected, []string{s.Node.Name})
 		}
 	}
@@ -181,7 +181,7 @@ func (d *database) take(ctx workflow.Context, s upgradeplan.KineStep) error {
 func (d *database) awaitServing(ctx workflow.Context, in datastore.KineInput, insists bool) error {
 	wait := func(limit time.Duration) error {
 		stable := upgrade.StableTime(*d.strategy)
-		return runbook.Do(ctx, &d.book.Caller, d.book.Waiting("wait for kine on "+in.Node.Name, limit+runbook.ForStable(stable)), runbook.ADatastore.WaitKine,
+		return runbook.Do(ctx, &d.book.Caller, d.book.Waiting("wait for kine on "+in.Node.Name, limit+runbook.ForStable(stable)), runbook.A.Datastore.WaitKine,
 			datastore.WaitKineInput{KineInput: in, Stable: stable})
 	}
 	patience := kinePatience
@@ -219,7 +219,7 @@ func (d *database) awaitAdmission(ctx workflow.Context, x *runbook.Disruption) e
 		for !lost && runbook.Sleep(ctx, datastore.LossEvery, "watch the database") == nil {
 			opts := d.book.Waiting("watch the database", 24*time.Hour)
 			opts.HeartbeatTimeout = 2 * datastore.LossEvery
-			lost = runbook.Do(ctx, &d.book.Caller, opts, runbook.ADatastore.WaitDatabaseLost, d.input()) == nil
+			lost = runbook.Do(ctx, &d.book.Caller, opts, runbook.A.Datastore.WaitDatabaseLost, d.input()) == nil
 		}
 		stop()
 	})

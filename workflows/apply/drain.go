@@ -23,7 +23,7 @@ type drains struct {
 
 func (d *drains) forGood(ctx workflow.Context, x *runbook.Disruption, group, node string, machines []string) error {
 	opts := d.book.Waiting("drain "+node, upgrade.DrainLimit(*d.strategy, d.book.Timing()))
-	out, err := runbook.CallDisruptive(ctx, x, opts, runbook.AKube.DrainNode, kubeact.DrainNodeInput{
+	out, err := runbook.CallDisruptive(ctx, x, opts, runbook.A.Kube.DrainNode, kubeact.DrainNodeInput{
 		Kube: wire.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Group: group, Drain: d.override(group), Volumes: d.volumeCheck(group),
 	})
 	d.warnings.AddDrain(node, out.Note)
@@ -40,7 +40,7 @@ func (d *drains) override(group string) *cluster.DrainSettings {
 
 // cordon cordons a node for its removal, unless it has local volumes.
 func (d *drains) cordon(ctx workflow.Context, x *runbook.Disruption, group, node string, machines []string) (kubeact.CordonNodeResult, error) {
-	return runbook.CallDisruptive(ctx, x, d.book.Short("cordon "+node), runbook.AKube.CordonNode, kubeact.CordonNodeInput{
+	return runbook.CallDisruptive(ctx, x, d.book.Short("cordon "+node), runbook.A.Kube.CordonNode, kubeact.CordonNodeInput{
 		Kube: wire.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Removal: true, Volumes: d.volumeCheck(group),
 	})
 }

@@ -47,7 +47,7 @@ func (f *firstNodes) awaitReady(ctx workflow.Context) error {
 
 func (f *firstNodes) awaitGroup(ctx workflow.Context, group string) error {
 	t := f.book.Timing()
-	state, err := runbook.Call(ctx, &f.book.Caller, f.book.Waiting("wait for the nodes of "+group, t.Provision+t.Joined), runbook.AGroups.ReadGroup,
+	state, err := runbook.Call(ctx, &f.book.Caller, f.book.Waiting("wait for the nodes of "+group, t.Provision+t.Joined), runbook.A.Groups.ReadGroup,
 		temporalact.ReadGroupInput{Ref: f.book.Ref(), Group: group, Until: []string{string(api.MemberReady), string(api.MemberFailed)}})
 	if err == nil && state.Failure != "" {
 		return runbook.Fail(fault.NotYet, "%s; if the spec is the cause, correct it, and commit it or run: %s", state.Failure, remedy.ApplyEdited(remedy.File))

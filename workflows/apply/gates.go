@@ -37,5 +37,5 @@ func (g *gates) awaitAll(ctx workflow.Context) error { return g.wait(ctx, g.stra
 
 func (g *gates) wait(ctx workflow.Context, which []upgradeplan.Gate) error {
 	in := kubeact.GatesInput{Ref: g.book.Ref(), Gates: which, Stable: upgrade.StableTime(*g.strategy)}
-	return runbook.Do(ctx, &g.book.Caller, g.book.Waiting(stepGates, g.book.Timing().Joined+runbook.ForStable(in.Stable)), runbook.AKube.WaitGates, in)
+	return runbook.Do(ctx, &g.book.Caller, g.book.Waiting(stepGates, g.book.Timing().Joined+runbook.ForStable(in.Stable)), runbook.A.Kube.WaitGates, in)
 }

@@ -50,7 +50,7 @@ func (s *settings) pending() bool {
 // resolveAllGroups renders the final configs of all groups of a spec, which also validates the patches of new
 // ones.
 func (s *settings) resolveAllGroups(ctx workflow.Context, spec cluster.Spec) (wire.PinnedStage, error) {
-	return runbook.Call(ctx, &s.book.Caller, s.book.Short("render the configs of all groups"), runbook.AVersions.FreezeLeg,
+	return runbook.Call(ctx, &s.book.Caller, s.book.Short("render the configs of all groups"), runbook.A.Versions.FreezeLeg,
 		versionact.PinStageInput{Ref: s.book.Ref(), Spec: spec, To: activities.VersionsOf(s.cluster.Resolved.Pinned)})
 }
 
@@ -203,7 +203,7 @@ func (s *settings) removeGroup(ctx workflow.Context, name string) error {
 		return err
 	}
 	for _, n := range nodes {
-		if err := runbook.Do(ctx, &s.book.Caller, s.book.Short("delete the Node object "+n.Name), runbook.AKube.DeleteNode, n); err != nil {
+		if err := runbook.Do(ctx, &s.book.Caller, s.book.Short("delete the Node object "+n.Name), runbook.A.Kube.DeleteNode, n); err != nil {
 			return err
 		}
 	}
@@ -227,7 +227,7 @@ func (s *settings) clearGroup(ctx workflow.Context, x *runbook.Disruption, name 
 			return err
 		}
 		for _, m := range *left {
-			err := runbook.DoDisruptive(ctx, x, s.book.Waiting("delete "+m.Name, s.book.Timing().Delete), runbook.ACloud.DeleteMachine,
+			err := runbook.DoDisruptive(ctx, x, s.book.Waiting("delete "+m.Name, s.book.Timing().Delete), runbook.A.Cloud.DeleteMachine,
 				cloudact.DeleteMachineInput{Cloud: s.book.Spec.Cloud, Ref: m.Ref})
 			if err != nil {
 				return err
@@ -241,7 +241,7 @@ func (s *settings) clearGroup(ctx workflow.Context, x *runbook.Disruption, name 
 }
 
 func (s *settings) machinesOf(ctx workflow.Context, group string) ([]cloud.Machine, error) {
-	return runbook.Call(ctx, &s.book.Caller, s.book.Short("find machines of "+group), runbook.ACloud.ListMachines,
+	return runbook.Call(ctx, &s.book.Caller, s.book.Short("find machines of "+group), runbook.A.Cloud.ListMachines,
 		cloudact.ListMachinesInput{Cloud: s.book.Spec.Cloud, Owner: cloud.Owner{Cluster: s.book.Ref(), Group: group}})
 }
 

@@ -76,14 +76,14 @@ func (i isolation) placeNewObjects(ctx workflow.Context) error {
 // isolate does all that restarts no pod, and names the DaemonSets that are left; empty if there are none.
 func (i isolation) isolate(ctx workflow.Context) (misplaced string, _ error) {
 	const what = "isolate pods"
-	out, err := runbook.Call(ctx, &i.book.Caller, i.book.Refusable(what, i.book.Timing().Joined), runbook.AManifests.IsolatePods,
+	out, err := runbook.Call(ctx, &i.book.Caller, i.book.Refusable(what, i.book.Timing().Joined), runbook.A.Manifests.IsolatePods,
 		manifestact.IsolatePodsInput{Ref: i.book.Ref()})
 	i.warn(out.Refused)
 	return strings.Join(out.Misplaced, ", "), runbook.Failed(what, err)
 }
 
 func (i isolation) place(ctx workflow.Context, x *runbook.Disruption, misplaced string) error {
-	out, err := runbook.CallDisruptive(ctx, x, i.book.Refusable(stepDaemonSets, i.book.Timing().Joined), runbook.AManifests.PlaceDaemonSets,
+	out, err := runbook.CallDisruptive(ctx, x, i.book.Refusable(stepDaemonSets, i.book.Timing().Joined), runbook.A.Manifests.PlaceDaemonSets,
 		manifestact.IsolatePodsInput{Ref: i.book.Ref()})
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ func (a *application) relabel(ctx workflow.Context) error {
 	if len(labels) == 0 || a.in.State != nil || rec.Ref.UID == "" || !rec.Phase.Managed() || sameLabels(rec.Labels, labels) {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &a.Caller, a.Short("record the labels"), runbook.ARecords.UpdateRecord, activities.RecordChange{Ref: rec.Ref, Labels: labels})
+	_, err := runbook.Call(ctx, &a.Caller, a.Short("record the labels"), runbook.A.Records.UpdateRecord, activities.RecordChange{Ref: rec.Ref, Labels: labels})
 	return err
 }
 

@@ -19,7 +19,7 @@ func (p *planner) checkVolumes(ctx workflow.Context) error {
 	if p.state.Begun || len(in.Nodes)+len(in.Groups) == 0 && !resets {
 		return nil
 	}
-	found, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("check for local volumes"), runbook.AKube.FindLocalVolumes, in)
+	found, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("check for local volumes"), runbook.A.Kube.FindLocalVolumes, in)
 	p.losses = found.Losses
 	for _, loss := range p.losses {
 		if !slices.Contains(p.outcome.warnings, loss) {

@@ -61,7 +61,7 @@ func (m *manifests) compare(ctx workflow.Context) error {
 		return nil
 	}
 	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("compare manifests with the cluster", compareWithin),
-		runbook.APreflight.DiffUpgradeManifests, preflight.DiffUpgradeManifestsInput{
+		runbook.A.Preflight.DiffUpgradeManifests, preflight.DiffUpgradeManifestsInput{
 			Ref: m.book.Ref(), Stage: m.cluster.Final, Before: m.book.Spec.Manifests,
 			Nodes: m.cluster.ControlPlanes(), ConfigChanged: m.cluster.Resolved.ConfigChanged,
 		})
@@ -82,7 +82,7 @@ func (m *manifests) compare(ctx workflow.Context) error {
 // begins with the addons that are due, and deletes nothing.
 func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
 	if changed := plan.ChangedSecrets(before.Secrets, m.cluster.Resolved.Record.Spec.Secrets); len(changed) > 0 {
-		if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("secrets", m.book.Timing().Joined), runbook.AManifests.SetKubeSecrets,
+		if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("secrets", m.book.Timing().Joined), runbook.A.Manifests.SetKubeSecrets,
 			manifestact.SetKubeSecretsInput{Ref: m.book.Ref(), Before: before.Secrets}); err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
 	if err := m.addons.beginAddons(ctx, before); err != nil {
 		return err
 	}
-	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("manifests", m.book.Timing().Joined), runbook.AManifests.ApplyUpgradeManifests,
+	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("manifests", m.book.Timing().Joined), runbook.A.Manifests.ApplyUpgradeManifests,
 		manifestact.ApplyUpgradeManifestsInput{Ref: m.book.Ref(), Before: before.Manifests})
 	if err == nil {
 		m.applied, m.covered = append(m.applied, out.Applied...), append(m.covered, out.Covered...)
@@ -113,7 +113,7 @@ func (m *manifests) prunes(workflow.Context) bool {
 func (m *manifests) prune(ctx workflow.Context) error {
 	m.state.Begun = true
 	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("delete objects of previous manifests", m.book.Timing().Joined),
-		runbook.AManifests.PruneManifests, manifestact.PruneManifestsInput{Ref: m.book.Ref()})
+		runbook.A.Manifests.PruneManifests, manifestact.PruneManifestsInput{Ref: m.book.Ref()})
 	if err != nil {
 		return err
 	}
@@ -138,14 +138,14 @@ func (m *manifests) prune(ctx workflow.Context) error {
 func (m *manifests) syncBootstrap(ctx workflow.Context) error {
 	m.state.RolloutDue = true
 	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("apply Talos' bootstrap manifests", m.book.Timing().Joined),
-		runbook.AManifests.SyncBootstrapManifests, manifestact.SyncBootstrapInput{Ref: m.book.Ref(), Nodes: m.cluster.ControlPlanes()})
+		runbook.A.Manifests.SyncBootstrapManifests, manifestact.SyncBootstrapInput{Ref: m.book.Ref(), Nodes: m.cluster.ControlPlanes()})
 	if err != nil {
 		return runbook.Failed(stepRendered, err)
 	}
 	m.noteBootstrap(ctx, out)
 	if len(out.Workloads) > 0 && m.state.Begun { // otherwise no workload has changed
 		err = runbook.Do(ctx, &m.book.Caller, m.book.Waiting("rollout of Talos' bootstrap manifests", m.book.Timing().Joined),
-			runbook.AManifests.WaitRollout, manifestact.WaitRolloutInput{Ref: m.book.Ref(), Workloads: out.Workloads})
+			runbook.A.Manifests.WaitRollout, manifestact.WaitRolloutInput{Ref: m.book.Ref(), Workloads: out.Workloads})
 		if err == nil {
 			err = m.gates.afterRollout(ctx)
 		}

@@ -33,7 +33,7 @@ func (a *application) startMissingGroups(ctx workflow.Context) error {
 	return a.Step(ctx, stepMissingGroups, func(ctx workflow.Context) error {
 		spec := a.Spec
 		spec.Secrets = nil // they are in the cluster
-		out, err := runbook.Call(ctx, &a.Caller, a.Short("resolve the cloud account"), runbook.ACloud.ResolveCloud,
+		out, err := runbook.Call(ctx, &a.Caller, a.Short("resolve the cloud account"), runbook.A.Cloud.ResolveCloud,
 			cloudact.ResolveCloudInput{Ref: a.Ref(), Spec: spec})
 		if err != nil {
 			return err
@@ -73,7 +73,7 @@ func (a *application) lostGroups(ctx workflow.Context) ([]string, error) {
 	wanted := runbook.WantedGroups(a.record, a.Spec)
 	var lost []string
 	err := runbook.ForEach(ctx, "find group", maxParallelCalls, wanted, func(ctx workflow.Context, id string) error {
-		out, err := runbook.Call(ctx, &a.Caller, a.Short("find "+id), runbook.ALocks.FindHolder, temporalact.FindHolderInput{WorkflowID: id})
+		out, err := runbook.Call(ctx, &a.Caller, a.Short("find "+id), runbook.A.Locks.FindHolder, temporalact.FindHolderInput{WorkflowID: id})
 		if err == nil && out.RunID == "" {
 			lost = append(lost, runbook.GroupOf(id))
 		}
@@ -90,7 +90,7 @@ func (a *application) awaitMembers(ctx workflow.Context, group string) error {
 }
 
 func awaitMembers(ctx workflow.Context, d *runbook.Caller, ref cluster.Ref, group string) error {
-	_, err := runbook.Call(ctx, d, d.Waiting("wait for the machines of "+group, d.Timing().Joined), runbook.AGroups.ReadGroup,
+	_, err := runbook.Call(ctx, d, d.Waiting("wait for the machines of "+group, d.Timing().Joined), runbook.A.Groups.ReadGroup,
 		temporalact.ReadGroupInput{Ref: ref, Group: group, Until: joined})
 	switch runbook.KindOf(err) {
 	case fault.NotYet, fault.Ambiguous, fault.Unavailable:

@@ -39,7 +39,7 @@ func (p *planner) awaitNodeWork(ctx workflow.Context) error {
 func (p *planner) awaitNode(ctx workflow.Context, node string, until time.Time) error {
 	id, backoff := cluster.NodeWorkID(p.book.Ref().Name, node), p.book.Timing().Backoff
 	for pause := backoff; workflow.Now(ctx).Before(until); pause = min(2*pause, 15*backoff) {
-		holder, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("check whether "+id+" runs"), runbook.ALocks.FindHolder,
+		holder, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("check whether "+id+" runs"), runbook.A.Locks.FindHolder,
 			temporalact.FindHolderInput{WorkflowID: id})
 		if err != nil || holder.RunID == "" {
 			return err

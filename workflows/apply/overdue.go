@@ -29,10 +29,10 @@ func (a *application) awaitOverdue(ctx workflow.Context, groups runbook.Answered
 			}
 		}
 		in := temporalact.ReadGroupInput{Ref: a.Ref(), Group: group, Until: []string{string(api.MemberReady)}, AtLeast: size}
-		state, err := runbook.Call(ctx, &a.Caller, a.Waiting("wait for the missing nodes of "+group, a.Timing().Provision), runbook.AGroups.ReadGroup, in)
+		state, err := runbook.Call(ctx, &a.Caller, a.Waiting("wait for the missing nodes of "+group, a.Timing().Provision), runbook.A.Groups.ReadGroup, in)
 		if err != nil {
 			in.Until, in.AtLeast = nil, 0
-			state, _ = runbook.Call(ctx, &a.Caller, a.Short("read group "+group), runbook.AGroups.ReadGroup, in) // the next comparison reports an error
+			state, _ = runbook.Call(ctx, &a.Caller, a.Short("read group "+group), runbook.A.Groups.ReadGroup, in) // the next comparison reports an error
 		}
 		for _, m := range state.Members {
 			if m.Overdue != "" {

@@ -67,7 +67,7 @@ func (p *planner) resolve(ctx workflow.Context) error {
 		change.From = "" // an earlier run of this upgrade has changed the record
 	}
 	out, err := runbook.Call(ctx, &p.book.Caller, p.cluster.ConflictIsFinal("resolve versions and check the change"),
-		runbook.AVersions.ResolveUpgrade,
+		runbook.A.Versions.ResolveUpgrade,
 		versionact.ResolveUpgradeInput{
 			Name: p.name, Change: change, Strategy: p.override.Strategy, Merges: !p.override.Replace, Cleared: p.override.Cleared, PlanOnly: p.planOnly,
 		})

@@ -31,7 +31,7 @@ type removals struct {
 // findEnded notes the wanted groups whose removal has ended their workflows. They count as new ones.
 func (r *removals) findEnded(ctx workflow.Context) error {
 	for _, g := range r.cluster.RestoredGroups() {
-		s, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("read group "+g.Name), runbook.AGroups.ReadGroup,
+		s, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("read group "+g.Name), runbook.A.Groups.ReadGroup,
 			temporalact.ReadGroupInput{Ref: r.book.Ref(), Group: g.Name})
 		switch {
 		case runbook.KindOf(err) == fault.NotFound:
@@ -72,7 +72,7 @@ func (r *removals) uncordon(ctx workflow.Context) error {
 	if len(names) == 0 {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("uncordon nodes that stay"), runbook.ADrift.RestoreNodes,
+	_, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("uncordon nodes that stay"), runbook.A.Drift.RestoreNodes,
 		drift.RestoreNodesInput{Ref: r.book.Ref(), Uncordon: names})
 	if err == nil {
 		r.outcome.others = append(r.outcome.others, "the removal of "+phrase.Count(len(names), "node")+" was reverted")

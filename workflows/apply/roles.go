@@ -31,7 +31,7 @@ func (r cloudRoles) publish(ctx workflow.Context) (bool, error) {
 	if !r.areRecorded(ctx) || r.planner.driftOnly || r.planner.state.Fix != "" {
 		return false, nil
 	}
-	out, err := runbook.CallRoles(ctx, r.book, "publish the OIDC issuer", runbook.ARoles.PublishIssuer)
+	out, err := runbook.CallRoles(ctx, r.book, "publish the OIDC issuer", runbook.A.Roles.PublishIssuer)
 	has := &r.cluster.Resolved.Record.Roles
 	if err != nil || out.Signs == has.Signs {
 		return false, err
@@ -48,7 +48,7 @@ func (r cloudRoles) publish(ctx workflow.Context) (bool, error) {
 
 // grant runs in each change, so that a cluster gets its roles as soon as the account allows them.
 func (r cloudRoles) grant(ctx workflow.Context) error {
-	out, err := runbook.CallRoles(ctx, r.book, "create the roles", runbook.ARoles.GrantRoles)
+	out, err := runbook.CallRoles(ctx, r.book, "create the roles", runbook.A.Roles.GrantRoles)
 	if r.warn(out.Warnings); out.Changed {
 		r.planner.state.Begun, r.outcome.others = true, append(r.outcome.others, "its roles in the cloud have changed")
 	}
@@ -58,7 +58,7 @@ func (r cloudRoles) grant(ctx workflow.Context) error {
 }
 
 func (r cloudRoles) revoke(ctx workflow.Context) error {
-	out, err := runbook.CallRoles(ctx, r.book, "delete former roles", runbook.ARoles.RevokeRoles)
+	out, err := runbook.CallRoles(ctx, r.book, "delete former roles", runbook.A.Roles.RevokeRoles)
 	r.warn(out.Warnings)
 	return err
 }

@@ -184,7 +184,7 @@ func (s *sizes) waitGone(ctx workflow.Context, m api.MemberStatus) error {
 	in := temporalact.ReplaceInput{Ref: s.book.Ref(), Group: m.Group, Machine: m.ID, Pausable: true}
 	return runbook.WithRetries(ctx, func(ctx workflow.Context) error {
 		limit := upgrade.DrainLimit(*s.strategy, s.book.Timing()) + s.book.Timing().Delete
-		return runbook.Do(ctx, &s.book.Caller, s.book.Waiting("wait until "+m.Name+" is deleted", limit), runbook.AGroups.WaitReplaced, in)
+		return runbook.Do(ctx, &s.book.Caller, s.book.Waiting("wait until "+m.Name+" is deleted", limit), runbook.A.Groups.WaitReplaced, in)
 	}, func(ctx workflow.Context, why string) error {
 		return s.control.WaitForOperator(ctx, "reduce group "+m.Group+": "+why)
 	})

@@ -71,7 +71,7 @@ func (p *planner) resizeDespite(ctx workflow.Context, refusal error) error {
 func (p *planner) resize(ctx workflow.Context, in activities.Resize) error {
 	ctx, _ = workflow.NewDisconnectedContext(ctx)
 	if in.Pool != p.cluster.Resolved.Record.Spec.Cloud.Pool || len(in.Min) > 0 {
-		rec, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("record the pool"), runbook.ARecords.UpdateRecord,
+		rec, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("record the pool"), runbook.A.Records.UpdateRecord,
 			activities.RecordChange{Ref: p.book.Ref(), Resize: &in})
 		if err != nil {
 			return err

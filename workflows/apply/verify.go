@@ -68,7 +68,7 @@ func (a *application) verify(ctx workflow.Context) error {
 // recordVerdict tells later runs which settings of machines they have to demand. An error does not change the verdict of this one.
 func (a *application) recordVerdict(ctx workflow.Context, in activities.SettleRecordInput) {
 	if in.Ref = a.Ref(); len(in.Verified)+len(in.Unverified) > 0 {
-		_, _ = runbook.Call(ctx, &a.Caller, a.Short("record what was verified"), runbook.ARecords.SettleRecord, in)
+		_, _ = runbook.Call(ctx, &a.Caller, a.Short("record what was verified"), runbook.A.Records.SettleRecord, in)
 	}
 }
 
@@ -115,7 +115,7 @@ func (a *application) settle(ctx workflow.Context, found drift.Comparison, n int
 		}
 	}
 	_ = runbook.ForEach(ctx, "grow", maxParallelCalls, names, func(ctx workflow.Context, group string) error {
-		_, _ = runbook.Call(ctx, &a.Caller, a.Waiting("wait until group "+group+" has its min", a.Timing().Joined), runbook.AGroups.ReadGroup,
+		_, _ = runbook.Call(ctx, &a.Caller, a.Waiting("wait until group "+group+" has its min", a.Timing().Joined), runbook.A.Groups.ReadGroup,
 			temporalact.ReadGroupInput{Ref: a.Ref(), Group: group, Until: joined, AtLeast: short[group]})
 		return nil
 	})

@@ -38,7 +38,7 @@ func BackupCluster(ctx workflow.Context, in api.BackupInput) (api.BackupResult, 
 		_ = workflow.UpsertTypedSearchAttributes(ctx, Attributes(in.Cluster)...)
 	}
 	b := &job{in: in}
-	rec, err := runbook.Call(ctx, &b.Caller, b.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: in.Cluster})
+	rec, err := runbook.Call(ctx, &b.Caller, b.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: in.Cluster})
 	switch {
 	case runbook.KindOf(err) == fault.NotFound:
 		return out, runbook.Fail(fault.NotFound, "there is no cluster %q", in.Cluster)
@@ -52,7 +52,7 @@ func BackupCluster(ctx workflow.Context, in api.BackupInput) (api.BackupResult, 
 		// The schedule was renewed while the cluster was deleted.
 		out.Cluster, out.Skipped = rec.Ref, "the cluster is "+string(rec.Phase)
 		out.Message = out.Skipped + "; its schedules end"
-		return out, runbook.Do(ctx, &b.Caller, b.Short("end the schedules of the cluster"), runbook.ASweeps.DeleteSweep,
+		return out, runbook.Do(ctx, &b.Caller, b.Short("end the schedules of the cluster"), runbook.A.Sweeps.DeleteSweep,
 			sweep.EnsureSweepInput{Ref: rec.Ref})
 	}
 	out.Cluster = rec.Ref
@@ -76,7 +76,7 @@ type job struct {
 func (b *job) run(ctx workflow.Context, out *api.BackupResult) error {
 	take := backup.TakeBackupInput{Ref: out.Cluster, At: workflow.GetInfo(ctx).WorkflowStartTime, Scheduled: b.in.Scheduled}
 	for {
-		taken, err := runbook.Call(ctx, &b.Caller, b.limited("take a backup"), runbook.ABackups.TakeBackup, take)
+		taken, err := runbook.Call(ctx, &b.Caller, b.limited("take a backup"), runbook.A.Backups.TakeBackup, take)
 		if err != nil {
 			return err
 		}
@@ -84,7 +84,7 @@ func (b *job) run(ctx workflow.Context, out *api.BackupResult) error {
 			out.Skipped, out.Message = taken.Skipped, "nothing was stored: "+taken.Skipped
 			return nil
 		}
-		checked, err := runbook.Call(ctx, &b.Caller, b.limited("verify the backup"), runbook.ABackups.CheckBackup,
+		checked, err := runbook.Call(ctx, &b.Caller, b.limited("verify the backup"), runbook.A.Backups.CheckBackup,
 			backup.CheckBackupInput{Ref: out.Cluster, Key: taken.Backup.Key})
 		if err != nil {
 			_, _ = b.prune(ctx, *out) // those that cannot be read must not pile up; the first error counts
@@ -111,7 +111,7 @@ func (b *job) run(ctx workflow.Context, out *api.BackupResult) error {
 }
 
 func (b *job) prune(ctx workflow.Context, out api.BackupResult) (backup.PruneBackupsResult, error) {
-	return runbook.Call(ctx, &b.Caller, b.limited("delete expired backups"), runbook.ABackups.PruneBackups, backup.PruneBackupsInput{Ref: out.Cluster})
+	return runbook.Call(ctx, &b.Caller, b.limited("delete expired backups"), runbook.A.Backups.PruneBackups, backup.PruneBackupsInput{Ref: out.Cluster})
 }
 
 func (b *job) limited(summary string) workflow.ActivityOptions {
@@ -144,9 +144,9 @@ func (b *job) message(out api.BackupResult) string {
 // ExpireBackups deletes the backups of clusters that were deleted long enough ago, and forgets their volumes that are gone.
 func ExpireBackups(ctx workflow.Context, in backup.ExpireBackupsInput) (backup.ExpireBackupsResult, error) {
 	b := &job{}
-	out, err := runbook.Call(ctx, &b.Caller, b.limited("delete backups of deleted clusters"), runbook.ABackups.ExpireBackups, in)
+	out, err := runbook.Call(ctx, &b.Caller, b.limited("delete backups of deleted clusters"), runbook.A.Backups.ExpireBackups, in)
 	if runbook.Since(ctx, runbook.Release3) && ctx.Err() == nil {
-		err = cmp.Or(err, runbook.Do(ctx, &b.Caller, b.limited("look for their volumes"), runbook.ASweeps.ForgetGoneVolumes, sweep.ForgetGoneVolumesInput{}))
+		err = cmp.Or(err, runbook.Do(ctx, &b.Caller, b.limited("look for their volumes"), runbook.A.Sweeps.ForgetGoneVolumes, sweep.ForgetGoneVolumesInput{}))
 	}
 	return out, err
 }

@@ -26,7 +26,7 @@ func SnapshotCluster(ctx workflow.Context, in api.SnapshotClusterInput) (api.Sna
 	}
 	_ = workflow.UpsertTypedSearchAttributes(ctx, api.AttrCluster.ValueSet(in.Cluster), api.AttrKind.ValueSet("snapshot"))
 	d := &runbook.Caller{}
-	rec, err := runbook.Call(ctx, d, d.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: in.Cluster})
+	rec, err := runbook.Call(ctx, d, d.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: in.Cluster})
 	if runbook.KindOf(err) == fault.NotFound {
 		return out, runbook.Fail(fault.NotFound, "there is no cluster %q", in.Cluster)
 	}
@@ -41,11 +41,11 @@ func SnapshotCluster(ctx workflow.Context, in api.SnapshotClusterInput) (api.Sna
 		// The schedule was renewed while the cluster was deleted.
 		out.Skipped = "the cluster is " + string(rec.Phase)
 		out.Message = out.Skipped + "; its schedules end"
-		return out, runbook.Do(ctx, d, d.Short("end the schedules of the cluster"), runbook.ASweeps.DeleteSweep, sweep.EnsureSweepInput{Ref: rec.Ref})
+		return out, runbook.Do(ctx, d, d.Short("end the schedules of the cluster"), runbook.A.Sweeps.DeleteSweep, sweep.EnsureSweepInput{Ref: rec.Ref})
 	}
 	opts := d.Waiting("snapshot of etcd", d.Timing().Image)
 	opts.RetryPolicy.MaximumAttempts = maxAttempts
-	out.StoreSnapshotResult, err = runbook.Call(ctx, d, opts, runbook.ASnapshots.StoreSnapshot,
+	out.StoreSnapshotResult, err = runbook.Call(ctx, d, opts, runbook.A.Snapshots.StoreSnapshot,
 		backup.StoreSnapshotInput{Ref: rec.Ref, At: workflow.GetInfo(ctx).WorkflowStartTime, Scheduled: in.Scheduled})
 	if err != nil {
 		return out, err

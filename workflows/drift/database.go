@@ -11,7 +11,7 @@ import (
 
 // database compares the present values of the references of kine with those that control planes get.
 func (c *check) database(ctx workflow.Context) (out part) {
-	found, err := runbook.Call(ctx, &c.Caller, c.reading("compare the database with the record"), runbook.ADatastore.CompareDatabase,
+	found, err := runbook.Call(ctx, &c.Caller, c.reading("compare the database with the record"), runbook.A.Datastore.CompareDatabase,
 		datastore.CompareDatabaseInput{DatabaseInput: datastore.DatabaseInput{Ref: c.rec.Ref, Kine: c.rec.Spec.Kine}, OnlyRecord: true})
 	if err != nil {
 		return failed("the database", err)

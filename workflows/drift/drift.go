@@ -50,7 +50,7 @@ type Comparison struct {
 // Compare is CheckDrift as a part of another workflow.
 func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
 	c := &check{within: time.Duration(in.Within)}
-	rec, err := runbook.Call(ctx, &c.Caller, c.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: in.Cluster})
+	rec, err := runbook.Call(ctx, &c.Caller, c.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: in.Cluster})
 	if err != nil {
 		return c.out, err
 	}
@@ -183,7 +183,7 @@ func (c *check) groups() {
 }
 
 func (c *check) cloud(ctx workflow.Context) part {
-	out, err := runbook.Call(ctx, &c.Caller, c.reading("compare the cloud with the record"), runbook.ADrift.CompareCloud, c.CompareInput(c.rec))
+	out, err := runbook.Call(ctx, &c.Caller, c.reading("compare the cloud with the record"), runbook.A.Drift.CompareCloud, c.CompareInput(c.rec))
 	if err != nil {
 		return failed("the cloud", err)
 	}
@@ -217,7 +217,7 @@ func (c *check) nodes(ctx workflow.Context) part {
 }
 
 func (c *check) objects(ctx workflow.Context) part {
-	out, err := runbook.Call(ctx, &c.Caller, c.reading("compare objects with the record"), runbook.ADrift.CompareObjects,
+	out, err := runbook.Call(ctx, &c.Caller, c.reading("compare objects with the record"), runbook.A.Drift.CompareObjects,
 		drift.CompareObjectsInput{
 			Ref:           c.rec.Ref,
 			ControlPlanes: c.Targets(func(m runbook.AnsweredMember) bool { return m.Role == cluster.RoleControlPlane }),

@@ -28,7 +28,7 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 	runbook.TellParent(ctx)
 	user := cloud.Owner{Cluster: in.User}
 	if in.Release {
-		return api.ImageResult{}, runbook.Do(ctx, d, d.Waiting("clean up "+in.Image.Name, d.Timing().Delete), runbook.ACloud.ReleaseImage,
+		return api.ImageResult{}, runbook.Do(ctx, d, d.Waiting("clean up "+in.Image.Name, d.Timing().Delete), runbook.A.Cloud.ReleaseImage,
 			cloudact.ReleaseImageInput{Cloud: in.Cloud, Image: in.Image, User: user})
 	}
 	ev := &plan.CreateAttempt{}
@@ -37,7 +37,7 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 		if create {
 			opts = d.Once("import image " + in.Image.Name)
 		}
-		out, err := runbook.Call(ctx, d, opts, runbook.ACloud.EnsureImage, cloudact.EnsureImageInput{
+		out, err := runbook.Call(ctx, d, opts, runbook.A.Cloud.EnsureImage, cloudact.EnsureImageInput{
 			Cloud: in.Cloud, EnsureImageRequest: cloud.EnsureImageRequest{Spec: in.Image, User: user, Create: create},
 		})
 		return out.Image, err
@@ -48,7 +48,7 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 	image, err := runbook.Ensure(ctx, d, ev, find)
 	if err == nil && image.State != cloud.ImageReady {
 		var done cloud.Image
-		done, err = runbook.Call(ctx, d, d.Waiting("import "+in.Image.Name, d.Timing().Image), runbook.ACloud.WaitImage,
+		done, err = runbook.Call(ctx, d, d.Waiting("import "+in.Image.Name, d.Timing().Image), runbook.A.Cloud.WaitImage,
 			cloudact.WaitImageInput{Cloud: in.Cloud, ID: image.ID})
 		image = &done
 	}
@@ -73,5 +73,5 @@ func buildImage(ctx workflow.Context, d *runbook.Caller, image cloud.ImageSpec, 
 	if found, err := find(ctx, false); found != nil || err != nil {
 		return err
 	}
-	return runbook.Do(ctx, d, d.Waiting("build "+image.Name, d.Timing().Image), runbook.ACloud.BuildImage, cloudact.BuildImageInput{Image: image})
+	return runbook.Do(ctx, d, d.Waiting("build "+image.Name, d.Timing().Image), runbook.A.Cloud.BuildImage, cloudact.BuildImageInput{Image: image})
 }

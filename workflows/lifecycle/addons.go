@@ -24,7 +24,7 @@ const (
 // beginAddons applies the addons as far as that is possible without nodes, which may need one of them. It fails only when it is
 // cancelled: finishAddons tries the others again. Until then, the progress says why they are missing.
 func (c *controlPlane) beginAddons(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &c.Caller, c.Waiting("apply addons", c.Timing().Bootstrap+c.Timing().Joined), runbook.AAddons.InstallAddons,
+	out, err := runbook.Call(ctx, &c.Caller, c.Waiting("apply addons", c.Timing().Bootstrap+c.Timing().Joined), runbook.A.Addons.InstallAddons,
 		addons.InstallAddonsInput{Ref: c.Ref(), Node: c.bootstrapped, Begin: true, Behind: true})
 	if temporal.IsCanceledError(err) {
 		return err
@@ -70,7 +70,7 @@ func (p *provision) finishAddons(ctx workflow.Context) {
 			p.installAddons(ctx, left)
 		}
 		names := p.appliedAddons
-		out, err := runbook.Call(ctx, &p.Caller, p.Waiting("wait for addons", p.Timing().Joined), runbook.AAddons.WaitAddons,
+		out, err := runbook.Call(ctx, &p.Caller, p.Waiting("wait for addons", p.Timing().Joined), runbook.A.Addons.WaitAddons,
 			addons.WaitAddonsInput{Ref: p.Ref(), Names: names})
 		p.addonProblems(names, err, out.Problems...)
 		return nil
@@ -93,14 +93,14 @@ func (p *provision) addonsWithout(list []string) []string {
 
 // installAddons applies addons completely, and removes those that are from what is due.
 func (p *provision) installAddons(ctx workflow.Context, names []string) {
-	out, err := runbook.Call(ctx, &p.Caller, p.Waiting("apply the other addons", p.Timing().Joined), runbook.AAddons.InstallAddons,
+	out, err := runbook.Call(ctx, &p.Caller, p.Waiting("apply the other addons", p.Timing().Joined), runbook.A.Addons.InstallAddons,
 		addons.InstallAddonsInput{Ref: p.Ref(), Names: names, Behind: true})
 	p.addonProblems(names, err, out.Problems...)
 	if len(out.Applied) == 0 {
 		return
 	}
 	p.appliedAddons = append(p.appliedAddons, out.Applied...)
-	_, err = runbook.Call(ctx, &p.Caller, p.Short("update the record"), runbook.ARecords.SettleRecord,
+	_, err = runbook.Call(ctx, &p.Caller, p.Short("update the record"), runbook.A.Records.SettleRecord,
 		activities.SettleRecordInput{Ref: p.Ref(), Done: cluster.WorkOn(cluster.WorkAddon, out.Applied...)})
 	if err != nil { // the next ichor apply applies them again, which changes nothing
 		workflow.GetLogger(ctx).Warn("addons remain pending", "error", runbook.MessageOf(err))

@@ -103,7 +103,7 @@ func (c *controlPlane) endpointMembers(ctx workflow.Context) error {
 		n := runbook.AddressOf(m)
 		req.Members = append(req.Members, cloud.Member{MachineID: n.MachineID, Name: n.Name, Address: n.Private})
 	}
-	_, err := runbook.Call(ctx, &c.Caller, c.Waiting("sync endpoint members", c.Timing().Running), runbook.ACloud.SyncEndpoint,
+	_, err := runbook.Call(ctx, &c.Caller, c.Waiting("sync endpoint members", c.Timing().Running), runbook.A.Cloud.SyncEndpoint,
 		cloudact.SyncEndpointInput{Cloud: c.Spec.Cloud, SyncMembersRequest: req})
 	return err
 }
@@ -149,7 +149,7 @@ func (c *controlPlane) syncAfterRefusals(ctx workflow.Context) error {
 }
 
 func (c *controlPlane) waitForTalos(ctx workflow.Context, m api.MemberStatus) error {
-	_, err := runbook.Call(ctx, &c.Caller, c.Waiting("machine API of "+m.Name, c.Timing().Running+c.Timing().Joined), runbook.ATalos.WaitMachineAPI,
+	_, err := runbook.Call(ctx, &c.Caller, c.Waiting("machine API of "+m.Name, c.Timing().Running+c.Timing().Joined), runbook.A.Talos.WaitMachineAPI,
 		activities.WaitMachineAPIInput{Ref: c.Ref(), Group: cluster.ControlPlaneGroup, Role: cluster.RoleControlPlane, Node: runbook.AddressOf(m)})
 	return err
 }
@@ -161,7 +161,7 @@ func (c *controlPlane) replaceSilent(ctx workflow.Context, m api.MemberStatus) (
 	}
 	c.replacing = true
 	defer func() { c.replacing = false }()
-	rec, err := runbook.Call(ctx, &c.Caller, c.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: c.Ref().Name})
+	rec, err := runbook.Call(ctx, &c.Caller, c.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: c.Ref().Name})
 	if err != nil {
 		return m, err
 	}
@@ -185,7 +185,7 @@ func (c *controlPlane) canBootstrap() bool {
 // them must answer.
 func (c *controlPlane) bootstrap(ctx workflow.Context) error {
 	c.bootstrapAt = workflow.Now(ctx)
-	out, err := runbook.Call(ctx, &c.Caller, c.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: c.Ref().Name})
+	out, err := runbook.Call(ctx, &c.Caller, c.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: c.Ref().Name})
 	if err != nil {
 		return err
 	}
@@ -216,24 +216,24 @@ func (c *controlPlane) bootstrap(ctx workflow.Context) error {
 	}
 	c.bootstrapped = node.Address
 	peers = slices.DeleteFunc(peers, func(n cluster.NodeAddress) bool { return n.MachineID == node.MachineID })
-	return runbook.Do(ctx, &c.Caller, c.Waiting("bootstrap etcd on "+node.Name, c.Timing().Bootstrap), runbook.AEtcd.BootstrapEtcd,
+	return runbook.Do(ctx, &c.Caller, c.Waiting("bootstrap etcd on "+node.Name, c.Timing().Bootstrap), runbook.A.Etcd.BootstrapEtcd,
 		etcdact.BootstrapEtcdInput{Ref: c.Ref(), Node: node, Peers: peers})
 }
 
 func (c *controlPlane) kubernetesAPI(ctx workflow.Context) error {
-	return runbook.Do(ctx, &c.Caller, c.Waiting("Kubernetes API", c.Timing().Bootstrap), runbook.AKube.WaitKubernetesAPI, kubeact.WaitAPIInput{Ref: c.Ref()})
+	return runbook.Do(ctx, &c.Caller, c.Waiting("Kubernetes API", c.Timing().Bootstrap), runbook.A.Kube.WaitKubernetesAPI, kubeact.WaitAPIInput{Ref: c.Ref()})
 }
 
 func (c *controlPlane) voters(ctx workflow.Context) error {
 	all := c.reachable()
 	_, err := runbook.Call(ctx, &c.Caller,
-		c.Waiting(fmt.Sprintf("%d etcd voters", len(all)), runbook.VotersTimeout(c.Timing().Bootstrap, len(all))), runbook.AEtcd.WaitEtcd,
+		c.Waiting(fmt.Sprintf("%d etcd voters", len(all)), runbook.VotersTimeout(c.Timing().Bootstrap, len(all))), runbook.A.Etcd.WaitEtcd,
 		etcdact.WaitEtcdInput{Ref: c.Ref(), Nodes: all})
 	return err
 }
 
 func (c *controlPlane) addons(ctx workflow.Context) error {
-	_, err := runbook.Call(ctx, &c.Caller, c.Waiting(stepManifests, c.Timing().Bootstrap+c.Timing().Joined), runbook.AManifests.ApplyAddons,
+	_, err := runbook.Call(ctx, &c.Caller, c.Waiting(stepManifests, c.Timing().Bootstrap+c.Timing().Joined), runbook.A.Manifests.ApplyAddons,
 		manifestact.ApplyAddonsInput{Ref: c.Ref(), Node: c.bootstrapped})
 	return err
 }

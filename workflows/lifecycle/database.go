@@ -33,11 +33,11 @@ func (t *newTables) call(ctx workflow.Context, summary string, activity func(con
 // claim writes the cluster's name into its database, before any machine exists. It reads first, so that a database which refuses or
 // does not answer is known to have got nothing.
 func (t *newTables) claim(ctx workflow.Context) error {
-	if err := t.call(ctx, "check the database", runbook.ADatastore.ProbeDatabase); err != nil {
+	if err := t.call(ctx, "check the database", runbook.A.Datastore.ProbeDatabase); err != nil {
 		return err
 	}
 	t.claimed = true // also if the answer is lost
-	return t.call(ctx, stepDatabase, runbook.ADatastore.ClaimDatabase)
+	return t.call(ctx, stepDatabase, runbook.A.Datastore.ClaimDatabase)
 }
 
 // keep protects the tables of a ready cluster from drop. A cluster that works does not fail for this.
@@ -46,7 +46,7 @@ func (t *newTables) keep(ctx workflow.Context) {
 		return
 	}
 	ctx, _ = workflow.NewDisconnectedContext(ctx) // the record says ready, so no later run would do it
-	if err := t.call(ctx, "mark the tables", runbook.ADatastore.KeepTables); err != nil {
+	if err := t.call(ctx, "mark the tables", runbook.A.Datastore.KeepTables); err != nil {
 		t.book.Note(ctx, "the tables of the database are not marked as those of a ready cluster: %s", runbook.MessageOf(err))
 	}
 }
@@ -56,7 +56,7 @@ func (t *newTables) drop(ctx workflow.Context) {
 	if !t.claimed || !t.book.Spec.HasDatabase() {
 		return
 	}
-	switch err := t.call(ctx, "drop the tables", runbook.ADatastore.DropTables); {
+	switch err := t.call(ctx, "drop the tables", runbook.A.Datastore.DropTables); {
 	case err == nil:
 	case t.book.Spec.HasReplica():
 		t.left = "; its replica may stay in the bucket (" + runbook.MessageOf(err) + "); delete the folder " + t.book.Ref().UID + " there"

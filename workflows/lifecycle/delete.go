@@ -125,7 +125,7 @@ func (d *deletion) deleteAll(ctx workflow.Context, steps []runbook.Phase) error 
 
 // find reads the record and opens the cloud account, unless that comes later.
 func (d *deletion) find(ctx workflow.Context) error {
-	rec, err := runbook.Call(ctx, &d.Caller, d.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: d.Ref().Name})
+	rec, err := runbook.Call(ctx, &d.Caller, d.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: d.Ref().Name})
 	if runbook.KindOf(err) == fault.NotFound {
 		return runbook.Fail(fault.NotFound, "the store has no record of a cluster %q", d.Ref().Name)
 	}
@@ -162,7 +162,7 @@ func (d *deletion) find(ctx workflow.Context) error {
 func (d *deletion) open(ctx workflow.Context) error {
 	return runbook.ForEach(ctx, "open", 2, []func(workflow.Context) error{
 		func(ctx workflow.Context) error {
-			_, err := runbook.Call(ctx, &d.Caller, d.Short("update the record"), runbook.ARecords.UpdateRecord,
+			_, err := runbook.Call(ctx, &d.Caller, d.Short("update the record"), runbook.A.Records.UpdateRecord,
 				activities.RecordChange{Ref: d.Ref(), Phase: cluster.PhaseDeleting})
 			return err
 		},
@@ -245,7 +245,7 @@ func (d *deletion) proveEmpty(ctx workflow.Context) error {
 }
 
 func (d *deletion) closeRecord(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &d.Caller, d.Short("delete the secrets, close the record"), runbook.ARecords.ForgetCluster,
+	out, err := runbook.Call(ctx, &d.Caller, d.Short("delete the secrets, close the record"), runbook.A.Records.ForgetCluster,
 		activities.ForgetClusterInput{Ref: d.Ref(), RolledBack: d.rollsBack})
 	if err != nil {
 		return err
@@ -288,14 +288,14 @@ func requestMachines(ctx workflow.Context, l *runbook.Runbook) (int, error) {
 }
 
 func listMachines(ctx workflow.Context, l *runbook.Runbook) ([]cloud.Machine, error) {
-	return runbook.Call(ctx, &l.Caller, l.Short("list the machines"), runbook.ACloud.ListMachines,
+	return runbook.Call(ctx, &l.Caller, l.Short("list the machines"), runbook.A.Cloud.ListMachines,
 		cloudact.ListMachinesInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})
 }
 
 // deleteResources deletes the infrastructure. With machines it leaves what has to wait for their end.
 func deleteResources(ctx workflow.Context, l *runbook.Runbook, machines bool) (cloudact.DeleteResourcesResult, error) {
 	return runbook.Call(ctx, &l.Caller, l.Waiting("delete load balancer, network and placement groups", l.Timing().Delete),
-		runbook.ACloud.DeleteResources, cloudact.DeleteResourcesInput{Cloud: l.Spec.Cloud, Owner: l.Owner(), Machines: machines})
+		runbook.A.Cloud.DeleteResources, cloudact.DeleteResourcesInput{Cloud: l.Spec.Cloud, Owner: l.Owner(), Machines: machines})
 }
 
 // proveEmpty lists the cluster's resources until there are none. If creates are pending, one empty list
@@ -364,7 +364,7 @@ func someOf(out activities.ListOwnedResult, err error) (*activities.ListOwnedRes
 }
 
 func endSweeps(ctx workflow.Context, l *runbook.Runbook) error {
-	return runbook.Do(ctx, &l.Caller, l.Short("end the sweeps for orphaned machines"), runbook.ASweeps.DeleteSweep, sweep.EnsureSweepInput{Ref: l.Ref()})
+	return runbook.Do(ctx, &l.Caller, l.Short("end the sweeps for orphaned machines"), runbook.A.Sweeps.DeleteSweep, sweep.EnsureSweepInput{Ref: l.Ref()})
 }
 
 // describe lists every resource with its name and id.

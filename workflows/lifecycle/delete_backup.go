@@ -37,7 +37,7 @@ func successors(ctx workflow.Context, d *runbook.Caller, rec cluster.Record) (ou
 	if !rec.BootstrapsSuccessor() {
 		return nil
 	}
-	machines, _ := runbook.Call(ctx, &runbook.Caller{CloudContext: d.CloudContext}, d.Short("list the control planes"), runbook.ACloud.ListMachines,
+	machines, _ := runbook.Call(ctx, &runbook.Caller{CloudContext: d.CloudContext}, d.Short("list the control planes"), runbook.A.Cloud.ListMachines,
 		cloudact.ListMachinesInput{Cloud: rec.Spec.Cloud, Owner: cloud.Owner{Cluster: rec.Ref, Group: cluster.ControlPlaneGroup}})
 	for _, m := range machines {
 		if m.Address() != "" && !slices.ContainsFunc(rec.ControlPlanes, func(n cluster.NodeAddress) bool { return n.MachineID == m.Ref.ID }) {

@@ -30,7 +30,7 @@ type controllerCleanup struct {
 
 // listControllerResources runs before the first deletion, while the Kubernetes API may answer and the cloud shows the nodes.
 func (d *deletion) listControllerResources(ctx workflow.Context) (err error) {
-	d.made.listed, err = runbook.Call(ctx, &d.Caller, d.Waiting(stepListMade, d.Timing().Delete), runbook.AKube.ListMade,
+	d.made.listed, err = runbook.Call(ctx, &d.Caller, d.Waiting(stepListMade, d.Timing().Delete), runbook.A.Kube.ListMade,
 		kubeact.MadeInput{Ref: d.Ref(), Volumes: d.made.volumes})
 	l := d.made.listed
 	d.result.OmittedObjects = l.Omitted
@@ -58,7 +58,7 @@ func (d *deletion) deleteControllerResources(ctx workflow.Context) (err error) {
 }
 
 func (d *deletion) removeControllerResources(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &d.Caller, d.Waiting(stepDeleteMade, d.Timing().Delete), runbook.ACloud.DeleteMade,
+	out, err := runbook.Call(ctx, &d.Caller, d.Waiting(stepDeleteMade, d.Timing().Delete), runbook.A.Cloud.DeleteMade,
 		kubeact.MadeInput{Ref: d.Ref(), Volumes: d.made.volumes})
 	d.result.Resources, d.result.Kept = d.result.Resources+out.Deleted, out.Kept
 	return err

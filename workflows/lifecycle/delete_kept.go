@@ -18,13 +18,13 @@ import (
 func deleteKeptVolumes(ctx workflow.Context, ref cluster.Ref) (api.DeleteResult, error) {
 	l, out := &runbook.Runbook{}, api.DeleteResult{Cluster: ref}
 	steps := []runbook.Phase{{Name: "delete the kept volumes", Do: func(ctx workflow.Context) error {
-		rec, err := runbook.Call(ctx, &l.Caller, l.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: ref.Name})
+		rec, err := runbook.Call(ctx, &l.Caller, l.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: ref.Name})
 		if err != nil {
 			return err
 		}
 		l.Spec = rec.Spec
 		l.Phase(ctx, rec.Phase)
-		deleted, err := runbook.Call(ctx, &l.Caller, l.Waiting("delete the kept volumes", l.Timing().Delete), runbook.ACloud.DeleteMade,
+		deleted, err := runbook.Call(ctx, &l.Caller, l.Waiting("delete the kept volumes", l.Timing().Delete), runbook.A.Cloud.DeleteMade,
 			kubeact.MadeInput{Ref: ref, Volumes: true, Kept: true})
 		out.Resources, out.Kept = deleted.Deleted, deleted.Kept
 		return err

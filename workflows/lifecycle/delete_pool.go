@@ -21,7 +21,7 @@ func (d *deletion) checkResets(ctx workflow.Context) error {
 	if !catalog.Of(d.Spec.Cloud).Resets || d.record.Phase == cluster.PhaseDeleting || d.rollsBack {
 		return nil
 	}
-	found, err := runbook.Call(ctx, &d.Caller, d.Short("check what the resets destroy"), runbook.AKube.FindLocalVolumes,
+	found, err := runbook.Call(ctx, &d.Caller, d.Short("check what the resets destroy"), runbook.A.Kube.FindLocalVolumes,
 		kubeact.FindLocalVolumesInput{Ref: d.Ref(), Resets: cloud.ResetQuery{Deletion: true}})
 	if err != nil || len(found.Refusals) == 0 {
 		return err
@@ -55,7 +55,7 @@ func (d *deletion) returnWorkers(ctx workflow.Context, groups []string) error {
 // waitDeleted repeats WaitDeleted while machines of a pool are not reset, since that needs the keys of their cluster.
 func waitDeleted(ctx workflow.Context, l *runbook.Runbook, summary string, in cloudact.ListOwnedInput) (activities.ListOwnedResult, error) {
 	for {
-		out, err := runbook.Call(ctx, &l.Caller, l.Waiting(summary, l.Timing().Delete), runbook.ACloud.WaitDeleted, in)
+		out, err := runbook.Call(ctx, &l.Caller, l.Waiting(summary, l.Timing().Delete), runbook.A.Cloud.WaitDeleted, in)
 		if err != nil || len(out.NotReset) == 0 {
 			return out, err
 		}

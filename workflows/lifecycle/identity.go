@@ -15,10 +15,10 @@ func (p identity) create(ctx workflow.Context) error {
 		return err
 	}
 	p.SetDetail(ctx, stepSecrets, "OIDC issuer and roles")
-	if _, err := runbook.CallRoles(ctx, &p.Runbook, "publish the OIDC issuer", runbook.ARoles.PublishIssuer); err != nil {
+	if _, err := runbook.CallRoles(ctx, &p.Runbook, "publish the OIDC issuer", runbook.A.Roles.PublishIssuer); err != nil {
 		return err
 	}
-	out, err := runbook.CallRoles(ctx, &p.Runbook, "create the roles", runbook.ARoles.GrantRoles)
+	out, err := runbook.CallRoles(ctx, &p.Runbook, "create the roles", runbook.A.Roles.GrantRoles)
 	for _, why := range out.Warnings {
 		p.Note(ctx, "%s", why)
 	}
@@ -29,7 +29,7 @@ func (p identity) secrets(ctx workflow.Context) error {
 	if p.pinned.Bundle != "" {
 		return nil
 	}
-	out, err := runbook.Call(ctx, &p.Caller, p.Short("ensure the PKI bundle"), runbook.ARecords.EnsureSecrets,
+	out, err := runbook.Call(ctx, &p.Caller, p.Short("ensure the PKI bundle"), runbook.A.Records.EnsureSecrets,
 		activities.EnsureSecretsInput{Ref: p.Ref(), Contract: p.pinned.Contract})
 	if err != nil {
 		return err

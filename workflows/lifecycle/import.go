@@ -90,7 +90,7 @@ func (i *importing) unlessImported(do func(workflow.Context) error) func(workflo
 }
 
 func (i *importing) open(ctx workflow.Context) error {
-	rec, err := runbook.Call(ctx, &i.Caller, i.Short("check the spec, open the record"), runbook.AImports.OpenImport,
+	rec, err := runbook.Call(ctx, &i.Caller, i.Short("check the spec, open the record"), runbook.A.Imports.OpenImport,
 		talosact.OpenImportInput{ImportInput: i.of, Cluster: i.spec})
 	if err == nil {
 		i.record, i.Spec, i.pinned = rec, rec.Spec, rec.Pinned
@@ -107,7 +107,7 @@ func (i *importing) resolveSystem(ctx workflow.Context) error {
 }
 
 func (i *importing) compareNodes(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &i.Caller, i.Waiting("compare every node with the spec", importCheckTimeout), runbook.AImports.CheckImport, i.of)
+	out, err := runbook.Call(ctx, &i.Caller, i.Waiting("compare every node with the spec", importCheckTimeout), runbook.A.Imports.CheckImport, i.of)
 	switch problems := strings.Join(out.Problems, "; "); {
 	case err != nil || problems == "":
 		return err
@@ -122,19 +122,19 @@ func (i *importing) compareNodes(ctx workflow.Context) error {
 func (i *importing) claim(ctx workflow.Context) error {
 	opts := i.Waiting("claim the machines", importCheckTimeout)
 	opts.WaitForCancellation = true // the claims are freed after the last one was written
-	return runbook.Do(ctx, &i.Caller, opts, runbook.AImports.ClaimImported, i.of)
+	return runbook.Do(ctx, &i.Caller, opts, runbook.A.Imports.ClaimImported, i.of)
 }
 
 // backUp stores the state in which Ichor has found the cluster, and proves that it can be read.
 func (i *importing) backUp(ctx workflow.Context) error {
 	opts := i.Transferring("back up etcd", importBackupPatience)
 	opts.WaitForCancellation = true
-	taken, err := runbook.Call(ctx, &i.Caller, opts, runbook.ABackups.TakeBackup, backup.TakeBackupInput{Ref: i.Ref(), At: workflow.Now(ctx)})
+	taken, err := runbook.Call(ctx, &i.Caller, opts, runbook.A.Backups.TakeBackup, backup.TakeBackupInput{Ref: i.Ref(), At: workflow.Now(ctx)})
 	if err != nil {
 		return err
 	}
 	opts.Summary = "verify the backup"
-	checked, err := runbook.Call(ctx, &i.Caller, opts, runbook.ABackups.CheckBackup, backup.CheckBackupInput{Ref: i.Ref(), Key: taken.Backup.Key})
+	checked, err := runbook.Call(ctx, &i.Caller, opts, runbook.A.Backups.CheckBackup, backup.CheckBackupInput{Ref: i.Ref(), Key: taken.Backup.Key})
 	if err == nil && !checked.Backup.Proven() {
 		err = runbook.Fail(fault.Invalid, "the backup from %s is damaged: %s", taken.Node, checked.Backup.Proof.Damage)
 	}
@@ -143,7 +143,7 @@ func (i *importing) backUp(ctx workflow.Context) error {
 }
 
 func (i *importing) commit(ctx workflow.Context) error {
-	rec, err := runbook.Call(ctx, &i.Caller, i.Short("record the cluster"), runbook.AImports.FinishImport, i.of)
+	rec, err := runbook.Call(ctx, &i.Caller, i.Short("record the cluster"), runbook.A.Imports.FinishImport, i.of)
 	if err == nil {
 		i.record, i.Spec = rec, rec.Spec
 		i.Phase(ctx, rec.Phase)
@@ -202,7 +202,7 @@ func (i *importing) discard(ctx workflow.Context, cause error) error {
 }
 
 func discardImport(ctx workflow.Context, l *runbook.Runbook, in talosact.DiscardImportInput) error {
-	return runbook.Do(ctx, &l.Caller, l.Short("remove the import from the store"), runbook.AImports.DiscardImport, in)
+	return runbook.Do(ctx, &l.Caller, l.Short("remove the import from the store"), runbook.A.Imports.DiscardImport, in)
 }
 
 // deleteImport is the deletion of a cluster whose import has not finished. Its machines were never Ichor's.

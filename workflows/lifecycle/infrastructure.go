@@ -61,7 +61,7 @@ func onlyLaterAreMissing(steps []cloud.Step, made [][]cloud.Resource) (some bool
 func (p infrastructure) recordEndpoint(ctx workflow.Context) (err error) {
 	host := p.Spec.Endpoint.Address
 	if host == "" {
-		host, err = runbook.Call(ctx, &p.Caller, p.Short("find the endpoint's address"), runbook.ACloud.GetEndpointHost,
+		host, err = runbook.Call(ctx, &p.Caller, p.Short("find the endpoint's address"), runbook.A.Cloud.GetEndpointHost,
 			cloudact.EndpointInput{Ref: p.Ref(), Cloud: p.Spec.Cloud, Have: p.resources})
 		if err != nil {
 			return err

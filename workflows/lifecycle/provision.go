@@ -165,7 +165,7 @@ func (p *provision) openRecord(ctx workflow.Context) error {
 	// The call ignores a cancellation, because its result says whether there is a record to close.
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
-	out, err := runbook.Call(detached, &p.Caller, opts, runbook.ARecords.OpenRecord,
+	out, err := runbook.Call(detached, &p.Caller, opts, runbook.A.Records.OpenRecord,
 		activities.OpenRecordInput{Cluster: p.in.Cluster, UID: p.Ref().UID, Source: p.in.Source, MayChange: p.mayChange})
 	if err != nil {
 		return err
@@ -198,7 +198,7 @@ func (p *provision) openRecord(ctx workflow.Context) error {
 // resolve pins the versions and the image, so that later releases do not change them. A run that
 // continues an earlier one uses the recorded ones.
 func (p *provision) resolve(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &p.Caller, p.Short("resolve the cloud account"), runbook.ACloud.ResolveCloud,
+	out, err := runbook.Call(ctx, &p.Caller, p.Short("resolve the cloud account"), runbook.A.Cloud.ResolveCloud,
 		cloudact.ResolveCloudInput{Ref: p.Ref(), Spec: p.Spec})
 	if err != nil {
 		return err
@@ -208,7 +208,7 @@ func (p *provision) resolve(ctx workflow.Context) error {
 	if p.pinned.TalosVersion != "" {
 		return nil
 	}
-	p.pinned, err = runbook.Call(ctx, &p.Caller, p.Short("resolve versions, schematic and image"), runbook.ACloud.FreezeVersions,
+	p.pinned, err = runbook.Call(ctx, &p.Caller, p.Short("resolve versions, schematic and image"), runbook.A.Cloud.FreezeVersions,
 		cloudact.PinVersionsInput{Spec: p.Spec, Capabilities: out.Capabilities})
 	if err != nil {
 		return err
@@ -218,7 +218,7 @@ func (p *provision) resolve(ctx workflow.Context) error {
 
 func (p *provision) save(ctx workflow.Context, change activities.RecordChange) error {
 	change.Ref = p.Ref()
-	_, err := runbook.Call(ctx, &p.Caller, p.Short("update the record"), runbook.ARecords.UpdateRecord, change)
+	_, err := runbook.Call(ctx, &p.Caller, p.Short("update the record"), runbook.A.Records.UpdateRecord, change)
 	return err
 }
 
@@ -240,7 +240,7 @@ func (p *provision) canRender() bool {
 }
 
 func (p *provision) baseConfigs(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &p.Caller, p.Short("render and store base machine configs"), runbook.ARecords.EnsureBaseConfigs,
+	out, err := runbook.Call(ctx, &p.Caller, p.Short("render and store base machine configs"), runbook.A.Records.EnsureBaseConfigs,
 		activities.EnsureBaseConfigsInput{Ref: p.Ref()})
 	if err != nil {
 		return err
@@ -252,7 +252,7 @@ func (p *provision) baseConfigs(ctx workflow.Context) error {
 // publish makes the cluster ready in the record. Credentials are created from the stored bundle on
 // demand.
 func (p *provision) publish(ctx workflow.Context) error {
-	err := runbook.Do(ctx, &p.Caller, p.Short("schedule sweeps for orphaned machines"), runbook.ASweeps.EnsureSweep, sweep.EnsureSweepInput{Ref: p.Ref()})
+	err := runbook.Do(ctx, &p.Caller, p.Short("schedule sweeps for orphaned machines"), runbook.A.Sweeps.EnsureSweep, sweep.EnsureSweepInput{Ref: p.Ref()})
 	if err != nil {
 		return err
 	}
@@ -317,7 +317,7 @@ func CheckAccount(ctx workflow.Context, in api.CheckAccountInput) (api.CheckAcco
 	opts := d.Short("check the account")
 	opts.ScheduleToCloseTimeout = accountCheckTimeout
 	var out api.CheckAccountResult
-	err := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.ACloud.CheckAccount, in).Get(ctx, &out)
+	err := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.A.Cloud.CheckAccount, in).Get(ctx, &out)
 	if err != nil {
 		return out, runbook.Fail(runbook.KindOf(err), "%s", runbook.Cause(err))
 	}

@@ -134,7 +134,7 @@ func (r *recovery) steps() [][]runbook.Phase {
 // find reads the whole backup before anything changes.
 func (r *recovery) find(ctx workflow.Context) error {
 	var err error
-	r.backup, err = runbook.Call(ctx, &r.Caller, r.Transferring(stepFind, r.Timing().Image), runbook.ABackups.FindBackup,
+	r.backup, err = runbook.Call(ctx, &r.Caller, r.Transferring(stepFind, r.Timing().Image), runbook.A.Backups.FindBackup,
 		backup.FindBackupInput{Name: r.in.Cluster, Key: r.in.Key, Where: r.in.Where})
 	rec := r.backup.Record
 	if err != nil {
@@ -167,7 +167,7 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 	}
 	opts := r.Short("prepare the record")
 	opts.RetryPolicy.NonRetryableErrorTypes = []string{string(fault.Conflict)} // it says what to type
-	rec, err := runbook.Call(ctx, &r.Caller, opts, runbook.ARecords.ReopenRecord,
+	rec, err := runbook.Call(ctx, &r.Caller, opts, runbook.A.Records.ReopenRecord,
 		activities.ReopenRecordInput{Ref: rec.Ref, TakenBy: r.backup.Backup.TakenBy(), Survivors: r.left.ForRecord(ctx), Recovery: cluster.Recovery{
 			ID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Key: key, Where: r.in.Where,
 		}})
@@ -206,7 +206,7 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 		}
 	}
 	if len(rec.ControlPlanes) > 0 {
-		if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepLost, r.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost,
+		if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepLost, r.Timing().Bootstrap), runbook.A.Etcd.ProveEtcdLost,
 			etcdact.EtcdLossInput{
 				Ref: rec.Ref, Nodes: activities.ControlPlanes(rec.ControlPlanes), Snapshot: key, NewPool: newPool, NewPatches: r.in.Patches != nil,
 			}); err != nil {
@@ -230,7 +230,7 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 // restore starts etcd from the backup on one control plane, which is recorded before, so that a repetition uses the
 // same. If its machine was lost since then, another one takes its place.
 func (r *recovery) restore(ctx workflow.Context) error {
-	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: r.Ref().Name})
+	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: r.Ref().Name})
 	if err != nil {
 		return err
 	}
@@ -278,7 +278,7 @@ func (r *recovery) restoreOn(ctx workflow.Context, nodes []wire.UpgradeTarget, a
 	target := nodes[at]
 	r.control.bootstrapped = target.Node.Address
 	return runbook.DoDisruptive(ctx, r.Disruption(plan.ForRestore), r.Transferring("restore etcd on "+target.Node.Name, r.Timing().Bootstrap),
-		runbook.ARestores.RestoreEtcd,
+		runbook.A.Restores.RestoreEtcd,
 		backup.RestoreEtcdInput{
 			NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
 			Snapshot:      r.snapshot(),
@@ -292,14 +292,14 @@ func (r *recovery) clean(ctx workflow.Context) error {
 	if r.goesBack() {
 		r.rotations = r.RedoRotations(ctx, r.backup.Record.Revoked)
 	}
-	if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepClean, r.Timing().Joined), runbook.AEtcd.DeleteLostNodes,
+	if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepClean, r.Timing().Joined), runbook.A.Etcd.DeleteLostNodes,
 		etcdact.DeleteLostNodesInput{Ref: r.Ref()}); err != nil {
 		return err
 	}
 	if err := r.restoreLeft(ctx); err != nil {
 		return err
 	}
-	_, err := runbook.Call(ctx, &r.Caller, r.Waiting("apply Talos' bootstrap manifests", r.Timing().Joined), runbook.AManifests.SyncBootstrapManifests,
+	_, err := runbook.Call(ctx, &r.Caller, r.Waiting("apply Talos' bootstrap manifests", r.Timing().Joined), runbook.A.Manifests.SyncBootstrapManifests,
 		manifestact.SyncBootstrapInput{Ref: r.Ref(), Nodes: activities.ControlPlanes(r.control.reachable())})
 	return err
 }

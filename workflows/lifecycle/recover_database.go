@@ -26,13 +26,13 @@ func (r *recovery) configs(ctx workflow.Context) error {
 		return r.nextGeneration(ctx)
 	}
 	// An earlier run may have rendered them, with other values of the references.
-	_, err := runbook.Call(ctx, &r.Caller, r.Short("record the database"), runbook.ARestores.PrepareDatabase, backup.PrepareDatabaseInput{
+	_, err := runbook.Call(ctx, &r.Caller, r.Short("record the database"), runbook.A.Restores.PrepareDatabase, backup.PrepareDatabaseInput{
 		ObjectsInput: backup.ObjectsInput{Ref: r.Ref(), Key: r.backup.Backup.Key, Recovers: true}, Restoring: r.backup.Record.Restoring,
 	})
 	if err != nil || r.backup.KeepsObjects {
 		return err
 	}
-	return runbook.Do(ctx, &r.Caller, r.Transferring("load the objects of the backup", r.Timing().Image), runbook.ARestores.RestoreObjects,
+	return runbook.Do(ctx, &r.Caller, r.Transferring("load the objects of the backup", r.Timing().Image), runbook.A.Restores.RestoreObjects,
 		backup.RestoreObjectsInput{Ref: r.Ref(), Snapshot: r.snapshot()})
 }
 

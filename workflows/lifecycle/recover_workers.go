@@ -27,7 +27,7 @@ func (r *recovery) restoreLeft(ctx workflow.Context) error {
 	if len(r.left.Nodes) == 0 {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &r.Caller, r.Short("labels and taints"), runbook.ADrift.RestoreNodes,
+	_, err := runbook.Call(ctx, &r.Caller, r.Short("labels and taints"), runbook.A.Drift.RestoreNodes,
 		drift.RestoreNodesInput{Ref: r.Ref(), AllTaints: r.goesBack()})
 	if err != nil && ctx.Err() == nil {
 		r.Note(ctx, "worker nodes may have the labels and taints of the backup (%s); run: %s", runbook.MessageOf(err), remedy.Reapply(remedy.File))

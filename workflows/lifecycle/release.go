@@ -90,7 +90,7 @@ func (r *release) note(format string, args ...any) {
 }
 
 func (r *release) find(ctx workflow.Context) error {
-	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: r.Ref().Name})
+	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: r.Ref().Name})
 	switch {
 	case runbook.KindOf(err) == fault.NotFound:
 		return runbook.Fail(fault.NotFound, "the store has no record of a cluster %q", r.Ref().Name)
@@ -113,7 +113,7 @@ func (r *release) readGroups(ctx workflow.Context) error {
 	ids := r.record.GroupWorkflows
 	return runbook.ForEach(ctx, "read group", len(ids), ids, func(ctx workflow.Context, id string) error {
 		group := runbook.GroupOf(id)
-		state, err := runbook.Call(ctx, &r.Caller, r.briefly("read group "+group), runbook.AGroups.ReadGroup,
+		state, err := runbook.Call(ctx, &r.Caller, r.briefly("read group "+group), runbook.A.Groups.ReadGroup,
 			temporalact.ReadGroupInput{Ref: r.Ref(), Group: group})
 		if err != nil && runbook.KindOf(err) != fault.NotFound {
 			r.note("group %s did not answer, so it may have been adding or removing nodes: %s", group, runbook.MessageOf(err))
@@ -140,7 +140,7 @@ func (r *release) stopWorkflows(ctx workflow.Context) error {
 	for _, n := range r.had.Nodes {
 		in.Nodes = append(in.Nodes, n.Name)
 	}
-	out, err := runbook.Call(ctx, &r.Caller, r.Short("terminate the cluster's workflows"), runbook.ALocks.StopWorkflows, in)
+	out, err := runbook.Call(ctx, &r.Caller, r.Short("terminate the cluster's workflows"), runbook.A.Locks.StopWorkflows, in)
 	for _, node := range out.Interrupted {
 		r.note("node %s was being changed: it may be cordoned, or change at its next reboot", node)
 	}
@@ -149,7 +149,7 @@ func (r *release) stopWorkflows(ctx workflow.Context) error {
 
 // listResources adds what the cloud has with the cluster's tags. It knows the machines of groups that do not run, too.
 func (r *release) listResources(ctx workflow.Context) error {
-	owned, err := runbook.Call(ctx, &r.Caller, r.briefly("list the cluster's resources"), runbook.ACloud.ListOwned,
+	owned, err := runbook.Call(ctx, &r.Caller, r.briefly("list the cluster's resources"), runbook.A.Cloud.ListOwned,
 		cloudact.ListOwnedInput{Cloud: r.Spec.Cloud, Owner: r.Owner()})
 	if err != nil {
 		r.note("the cloud did not list the cluster's machines and resources, which are tagged with its uid %s: %s", r.Ref().UID, runbook.MessageOf(err))
@@ -180,7 +180,7 @@ func (r *release) listResources(ctx workflow.Context) error {
 func (r *release) recordRelease(ctx workflow.Context) error {
 	r.had.At = workflow.Now(ctx).UTC()
 	slices.SortStableFunc(r.had.Nodes, func(a, b cluster.ReleasedNode) int { return cmp.Compare(a.Name, b.Name) })
-	err := runbook.Do(ctx, &r.Caller, r.Short("record the cluster as unmanaged"), runbook.ARecords.ReleaseRecord,
+	err := runbook.Do(ctx, &r.Caller, r.Short("record the cluster as unmanaged"), runbook.A.Records.ReleaseRecord,
 		activities.ReleaseRecordInput{Ref: r.Ref(), Released: r.had})
 	if err == nil {
 		r.Phase(ctx, cluster.PhaseReleased)
@@ -197,7 +197,7 @@ func (r *release) endWork(ctx workflow.Context) error {
 
 // copyRecord keeps a recovery from taking the cluster back after the loss of the store.
 func (r *release) copyRecord(ctx workflow.Context) error {
-	err := runbook.Do(ctx, &r.Caller, r.briefly("copy the record to the backups"), runbook.ABackups.CopyReleasedRecord,
+	err := runbook.Do(ctx, &r.Caller, r.briefly("copy the record to the backups"), runbook.A.Backups.CopyReleasedRecord,
 		backup.CopyReleasedRecordInput{Ref: r.Ref()})
 	if err != nil {
 		r.later = append(r.later, "the copy of the record beside the backups does not show the handover: "+runbook.MessageOf(err))
@@ -206,7 +206,7 @@ func (r *release) copyRecord(ctx workflow.Context) error {
 }
 
 func (r *release) finish(ctx workflow.Context) (err error) {
-	r.had, err = runbook.Call(ctx, &r.Caller, r.Short("finish the handover"), runbook.ARecords.FinishRelease, activities.FinishReleaseInput{Ref: r.Ref()})
+	r.had, err = runbook.Call(ctx, &r.Caller, r.Short("finish the handover"), runbook.A.Records.FinishRelease, activities.FinishReleaseInput{Ref: r.Ref()})
 	r.had.Notes = append(r.had.Notes, r.later...)
 	return err
 }

@@ -30,7 +30,7 @@ func (p *provision) rollback(ctx workflow.Context, cause error) error {
 	}
 	p.tables.drop(ctx)
 	p.attempt(ctx, "close the record", func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &p.Caller, p.Short("close the record"), runbook.ARecords.ForgetCluster,
+		out, err := runbook.Call(ctx, &p.Caller, p.Short("close the record"), runbook.A.Records.ForgetCluster,
 			activities.ForgetClusterInput{Ref: p.Ref(), RolledBack: true})
 		for _, policy := range out.Kept {
 			p.Note(ctx, "not detached: %s", policy)

@@ -47,7 +47,7 @@ func (p rollbackGuard) sawItServe() bool {
 }
 
 func (p rollbackGuard) serves(ctx workflow.Context) (bool, error) {
-	return runbook.Call(ctx, p.unblocked(), p.Short("ask the Kubernetes API"), runbook.AKube.ProbeCluster, kubeact.ProbeClusterInput{Ref: p.Ref()})
+	return runbook.Call(ctx, p.unblocked(), p.Short("ask the Kubernetes API"), runbook.A.Kube.ProbeCluster, kubeact.ProbeClusterInput{Ref: p.Ref()})
 }
 
 // unblocked makes calls for which a refused credential is a failure like others.
@@ -63,7 +63,7 @@ func (p rollbackGuard) scheduleBackups(ctx workflow.Context) {
 				return err
 			}
 		}
-		return runbook.Do(ctx, p.unblocked(), p.Short("schedule backups"), runbook.ASweeps.EnsureSweep, sweep.EnsureSweepInput{Ref: p.Ref()})
+		return runbook.Do(ctx, p.unblocked(), p.Short("schedule backups"), runbook.A.Sweeps.EnsureSweep, sweep.EnsureSweepInput{Ref: p.Ref()})
 	})
 }
 

@@ -49,7 +49,7 @@ func (c *comparison) compareWithCloud(now time.Time) {
 		began := cleanCheck{generation: c.state.Generation, inspected: now, input: watch.InspectGroupInput{
 			Cloud: c.in.Cloud, Owner: c.owner(), Kube: c.kubeTarget(), Known: known, Account: c.CloudContext.Account, Models: c.template.models(),
 		}}
-		out, err := runbook.Call(ctx, &c.Caller, c.Short("compare with the cloud"), runbook.AWatch.InspectGroup, began.input)
+		out, err := runbook.Call(ctx, &c.Caller, c.Short("compare with the cloud"), runbook.A.Watch.InspectGroup, began.input)
 		if err == nil {
 			out.Unknown = slices.DeleteFunc(out.Unknown, func(machine cloud.Machine) bool { return c.deletedSince(members, machine) })
 			c.handleComparison(ctx, out, now)

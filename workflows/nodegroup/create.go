@@ -153,7 +153,7 @@ func (c *creator) ensureMachine(d *runbook.Caller, id, placement string) runbook
 			opts = c.Once("create " + m.Name)
 		}
 		began, settings := workflow.Now(ctx), runbook.MachineSettings(c.in)
-		out, err := runbook.Call(ctx, d, opts, runbook.ACloud.EnsureMachine, in)
+		out, err := runbook.Call(ctx, d, opts, runbook.A.Cloud.EnsureMachine, in)
 		if create && err == nil {
 			c.setCreatedWith(m, settings)
 		}

@@ -53,7 +53,7 @@ func (p changePause) Hold(ctx workflow.Context, binding plan.DisruptionLimits) (
 		return false, nil
 	}
 	g := p.group
-	holder, err := runbook.Call(ctx, &g.Caller, g.Short("check whether the change is paused"), runbook.ALocks.FindHolder,
+	holder, err := runbook.Call(ctx, &g.Caller, g.Short("check whether the change is paused"), runbook.A.Locks.FindHolder,
 		temporalact.FindHolderInput{WorkflowID: cluster.LifecycleID(g.in.Cluster.Name), PauseOf: g.in.Cluster.Name})
 	return holder.Paused, err
 }

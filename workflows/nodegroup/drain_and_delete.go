@@ -105,7 +105,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 		opts.ScheduleToCloseTimeout = nodeCleanupTimeout
 		opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 2}
 	}
-	err = runbook.Do(ctx, &r.Caller, opts, runbook.AKube.DeleteNode,
+	err = runbook.Do(ctx, &r.Caller, opts, runbook.A.Kube.DeleteNode,
 		kubeact.DeleteNodeInput{Ref: r.in.Cluster, Kube: r.kubeTarget(), Name: m.Name, UID: uid, Machines: machines, Replacement: m.Replacement})
 	if err != nil && !m.Node && ctx.Err() == nil {
 		return nil
@@ -125,7 +125,7 @@ func (r *remover) cordon(ctx workflow.Context, m *api.Member) (string, error) {
 	if !m.Drain {
 		opts.ScheduleToCloseTimeout = nodeCleanupTimeout
 	}
-	out, err := runbook.CallDisruptive(ctx, r.removalOf(m), opts, runbook.AKube.CordonNode,
+	out, err := runbook.CallDisruptive(ctx, r.removalOf(m), opts, runbook.A.Kube.CordonNode,
 		kubeact.CordonNodeInput{
 			Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Replacement: m.Replacement, Volumes: r.volumeCheck(m), Reset: resetCheck(m),
 		})
@@ -145,7 +145,7 @@ func (r *remover) drainNode(ctx workflow.Context, m *api.Member) error {
 		workflow.GoNamed(drainCtx, "drain "+m.ID, func(ctx workflow.Context) {
 			// The activity logs its note: the member is about to be forgotten.
 			_, err = runbook.CallDisruptive(ctx, r.removalOf(m), r.Waiting("drain "+m.Name, r.Timing().Drain),
-				runbook.AKube.DrainNode, kubeact.DrainNodeInput{
+				runbook.A.Kube.DrainNode, kubeact.DrainNodeInput{
 					Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Group: r.in.Group, Drain: m.DrainWith, ID: m.ID, Replacement: m.Replacement,
 					Volumes: r.volumeCheck(m),
 				})
@@ -178,7 +178,7 @@ func (r *remover) deleteMachine(ctx workflow.Context, x *runbook.Disruption, m *
 	if err := r.findUnansweredMachine(ctx, m); err != nil || m.CloudID == "" {
 		return err
 	}
-	return runbook.DoDisruptive(ctx, x, r.Waiting("delete "+m.Name, r.Timing().Delete), runbook.ACloud.DeleteMachine, cloudact.DeleteMachineInput{
+	return runbook.DoDisruptive(ctx, x, r.Waiting("delete "+m.Name, r.Timing().Delete), runbook.A.Cloud.DeleteMachine, cloudact.DeleteMachineInput{
 		Cloud: r.in.Cloud, Ref: cloud.MachineRef{Owner: r.owner(), ID: m.ID, Cloud: m.CloudID}, Account: r.CloudContext.Account,
 	})
 }
@@ -202,7 +202,7 @@ func (r *remover) deleteMachines(ctx workflow.Context, x *runbook.Disruption, me
 	if n := len(in.Machines); n > 1 {
 		summary = fmt.Sprintf("delete %d machines", n)
 	}
-	return runbook.DoDisruptive(ctx, x, r.Waiting(summary, r.Timing().Delete), runbook.ACloud.DeleteMachines, in)
+	return runbook.DoDisruptive(ctx, x, r.Waiting(summary, r.Timing().Delete), runbook.A.Cloud.DeleteMachines, in)
 }
 
 // removeMember takes a member out of the target. A member without a machine is forgotten at

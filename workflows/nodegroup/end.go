@@ -18,7 +18,7 @@ func (r *run) ends(ctx workflow.Context) bool {
 		return r.state.Ending
 	}
 	for failure := r.state.Failure; ; {
-		rec, err := runbook.Call(ctx, &r.Caller, r.Short("check the record before the group ends"), runbook.ARecords.GetRecord,
+		rec, err := runbook.Call(ctx, &r.Caller, r.Short("check the record before the group ends"), runbook.A.Records.GetRecord,
 			activities.GetRecordInput{Name: r.in.Cluster.Name})
 		switch {
 		case err != nil && runbook.KindOf(err) != fault.NotFound:

@@ -117,7 +117,7 @@ func replacesSilent(m *api.Member) string {
 func (b *firstBoot) askMachines(ctx workflow.Context, nodes []cluster.NodeAddress, d time.Duration) {
 	defer func() { b.asking, b.dirty = false, true }()
 	opts := b.Waiting(fmt.Sprintf("watch the first boot of %d machines of %s", len(nodes), b.in.Group), 2*d+time.Minute)
-	out, err := runbook.Call(runbook.InBackground(ctx), &runbook.Caller{CloudContext: b.CloudContext}, opts, runbook.ATalos.WatchBoot,
+	out, err := runbook.Call(runbook.InBackground(ctx), &runbook.Caller{CloudContext: b.CloudContext}, opts, runbook.A.Talos.WatchBoot,
 		talosact.WatchBootInput{Ref: b.in.Cluster, Nodes: nodes, For: d})
 	if err != nil {
 		if ctx.Err() == nil {
@@ -155,7 +155,7 @@ func (b *firstBoot) restartMachine(ctx workflow.Context, m *api.Member) error {
 	opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 1}
 	opts.ScheduleToCloseTimeout = 0 // runbook.Call repeats an activity after this timeout, even one that has begun
 	caller := runbook.Caller{CloudContext: b.CloudContext}
-	out, err := runbook.CallDisruptive(ctx, caller.Disruption(plan.ForFailure), opts, runbook.ATalos.RestartSilentMachine,
+	out, err := runbook.CallDisruptive(ctx, caller.Disruption(plan.ForFailure), opts, runbook.A.Talos.RestartSilentMachine,
 		talosact.RestartSilentMachineInput{
 			Cloud: b.in.Cloud, Machine: cloud.MachineRef{Owner: b.owner(), ID: m.ID, Cloud: m.CloudID}, Role: m.Role, Node: runbook.AddressOf(m.MemberStatus),
 			Peers: b.etcdPeers(),

@@ -50,7 +50,7 @@ func (w *joinWatch) watchJoining(ctx workflow.Context) {
 	opts := w.Waiting(fmt.Sprintf("watch %d machines of %s", len(known), w.in.Group), w.watchTimeout(workflow.Now(ctx)))
 	opts.ScheduleToCloseTimeout = 3 * opts.StartToCloseTimeout
 	began := workflow.Now(ctx)
-	out, err := runbook.Call(runbook.InBackground(ctx), &w.Caller, opts, runbook.AWatch.WatchGroup,
+	out, err := runbook.Call(runbook.InBackground(ctx), &w.Caller, opts, runbook.A.Watch.WatchGroup,
 		watch.WatchGroupInput{
 			Cloud: w.in.Cloud, Owner: w.owner(), Known: known, Kube: w.kubeTarget(), Account: w.CloudContext.Account, Models: w.template.models(),
 		})

@@ -104,7 +104,7 @@ func shownDeadline(g *group, m *api.Member) time.Time {
 // note. An error does not fail the member, which still has time.
 func (j *joinTimeouts) checkMachineAPI(ctx workflow.Context, id string) error {
 	m := j.member(id)
-	_, err := runbook.Call(ctx, &j.Caller, j.Waiting("machine API of "+m.Name, j.Timing().Joined/2), runbook.ATalos.WaitMachineAPI,
+	_, err := runbook.Call(ctx, &j.Caller, j.Waiting("machine API of "+m.Name, j.Timing().Joined/2), runbook.A.Talos.WaitMachineAPI,
 		activities.WaitMachineAPIInput{
 			Ref: j.in.Cluster, Group: j.in.Group, Role: j.in.Role,
 			Node: cluster.NodeAddress{MachineID: id, Name: m.Name, Address: m.Address, Private: m.Private},

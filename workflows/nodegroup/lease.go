@@ -98,7 +98,7 @@ func (l *leases) checkExpiredLeases(now time.Time) {
 		lease, holder, id := m.Lease, m.Lease.Holder, m.ID
 		workflow.GoNamed(l.tasks.untilNewRun, "holder of "+id, func(ctx workflow.Context) {
 			out, err := runbook.Call(ctx, &runbook.Caller{CloudContext: l.CloudContext}, l.Short("check whether "+holder+" still runs"),
-				runbook.ALocks.FindHolder, temporalact.FindHolderInput{WorkflowID: holder})
+				runbook.A.Locks.FindHolder, temporalact.FindHolderInput{WorkflowID: holder})
 			m := l.member(id)
 			if err != nil || m == nil || m.Lease != lease {
 				return // unknown, or the lease was renewed or returned in the meantime

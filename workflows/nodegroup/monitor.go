@@ -25,7 +25,7 @@ func MonitorNodes(ctx workflow.Context, in wire.Monitor) (none struct{}, err err
 	err = workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
 		Summary: "read the nodes of all groups", StartToCloseTimeout: watch.MonitorTurn + time.Hour, HeartbeatTimeout: watch.MonitorTimeout(in),
 		RetryPolicy: &temporal.RetryPolicy{MaximumAttempts: 1},
-	}), runbook.AWatch.MonitorGroups, in).Get(ctx, &last)
+	}), runbook.A.Watch.MonitorGroups, in).Get(ctx, &last)
 	timeout, lost := errors.AsType[*temporal.TimeoutError](err)
 	switch {
 	case err == nil && len(last.Read) == 0:

@@ -70,7 +70,7 @@ func (c *creator) ensurePlacementGroup(ctx workflow.Context, d *runbook.Caller, 
 
 // placementStep asks the cloud provider how a placement group is created.
 func (c *creator) placementStep(ctx workflow.Context, d *runbook.Caller, shard int) (cloud.Step, error) {
-	return runbook.Call(ctx, d, c.Short(fmt.Sprintf("plan placement group %d", shard)), runbook.ACloud.GetPlacementStep,
+	return runbook.Call(ctx, d, c.Short(fmt.Sprintf("plan placement group %d", shard)), runbook.A.Cloud.GetPlacementStep,
 		cloudact.PlacementStepInput{Cloud: c.in.Cloud, Owner: c.owner(), Zone: c.in.Zone, Shard: shard})
 }
 

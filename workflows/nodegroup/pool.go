@@ -65,7 +65,7 @@ func (p *pool) needsInstallation(m *api.Member) bool {
 
 // install fails a member only if Talos refuses it. After other errors its deadline decides.
 func (p *pool) install(ctx workflow.Context, m *api.Member) {
-	err := runbook.Do(ctx, &runbook.Caller{CloudContext: p.CloudContext}, p.Waiting("install "+m.Name, p.Timing().Running), runbook.ACloud.InstallMachine,
+	err := runbook.Do(ctx, &runbook.Caller{CloudContext: p.CloudContext}, p.Waiting("install "+m.Name, p.Timing().Running), runbook.A.Cloud.InstallMachine,
 		cloudact.InstallMachineInput{Ref: cloud.MachineRef{Owner: p.owner(), ID: m.ID, Cloud: m.CloudID}})
 	switch {
 	case err == nil:

@@ -63,7 +63,7 @@ func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 	opts.RetryPolicy = &temporal.RetryPolicy{InitialInterval: every, BackoffCoefficient: 1}
 	read := in
 	read.First, w.monitorReport = w.monitorReport, nil
-	watching, known := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.AWatch.WatchNodes, read), w.state.Generation
+	watching, known := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.A.Watch.WatchNodes, read), w.state.Generation
 	outdated := func() bool { return w.state.Generation != known && w.readyNodesChanged(nodes) }
 	if err := workflow.Await(ctx, func() bool { return watching.IsReady() || outdated() }); err != nil || !watching.IsReady() {
 		return false // the next watch begins with the current nodes

@@ -79,7 +79,7 @@ func (w *readiness) rest(ctx workflow.Context, nodes watch.WatchNodesInput, outd
 	woken := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
 		Summary: "wait for a change of the nodes of " + w.in.Group, RetryPolicy: &temporal.RetryPolicy{MaximumAttempts: 1},
 		StartToCloseTimeout: maxRunAge + watch.ComparisonsPerOwn*max(reconcile, 0), // the run ends first, if anything wakes it
-	}), runbook.AWatch.AwaitChange, in)
+	}), runbook.A.Watch.AwaitChange, in)
 	err := workflow.Await(ctx, func() bool {
 		now := w.delegable()
 		return woken.IsReady() || outdated() || now != nil && now != w.delegated

@@ -69,7 +69,7 @@ func (r *run) findCutOffRestore(ctx workflow.Context) {
 		!runbook.Since(ctx, runbook.Release3) {
 		return
 	}
-	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: r.in.Cluster.Name})
+	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: r.in.Cluster.Name})
 	if err != nil || rec.Ref != r.in.Cluster {
 		return
 	}
@@ -93,7 +93,7 @@ func (r *run) findCutOffRestore(ctx workflow.Context) {
 // readRecord gives the group the recorded settings. gone says why the group must not run.
 func (r *run) readRecord(ctx workflow.Context) (gone string, err error) {
 	ref := r.in.Cluster
-	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: ref.Name})
+	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: ref.Name})
 	switch {
 	case runbook.KindOf(err) == fault.NotFound:
 		return "the store has no record of a cluster " + ref.Name, nil

@@ -77,10 +77,10 @@ func (r *run) adoptMachines(ctx workflow.Context) {
 // machines that were created by other means.
 func (r *run) listMachines(ctx workflow.Context) ([]cloud.Machine, error) {
 	if s := r.in.Standalone; s != nil && s.AdoptTag != nil {
-		return runbook.Call(ctx, &r.Caller, r.Short("adopt machines tagged "+s.AdoptTag.Key+"="+s.AdoptTag.Value), runbook.ACloud.AdoptMachines,
+		return runbook.Call(ctx, &r.Caller, r.Short("adopt machines tagged "+s.AdoptTag.Key+"="+s.AdoptTag.Value), runbook.A.Cloud.AdoptMachines,
 			cloudact.AdoptMachinesInput{Cloud: r.in.Cloud, Owner: r.owner(), Role: r.in.Role, Tag: *s.AdoptTag, Also: s.AdoptAlso})
 	}
-	return runbook.Call(ctx, &r.Caller, r.Short("find machines of "+r.in.Group), runbook.ACloud.ListMachines,
+	return runbook.Call(ctx, &r.Caller, r.Short("find machines of "+r.in.Group), runbook.A.Cloud.ListMachines,
 		cloudact.ListMachinesInput{Cloud: r.in.Cloud, Owner: r.owner()})
 }
 

@@ -43,7 +43,7 @@ func (n *nodeTemplate) fetchTemplate(now time.Time) {
 	version := n.templateVersion
 	workflow.GoNamed(n.tasks.untilNewRun, "template", func(ctx workflow.Context) {
 		defer func() { n.fetchingTemplate, n.dirty = false, true }()
-		out, err := runbook.Call(ctx, &n.Caller, n.Short("read the resources of "+n.in.Flavor), runbook.ACloud.GetNodeTemplate, n.templateInput())
+		out, err := runbook.Call(ctx, &n.Caller, n.Short("read the resources of "+n.in.Flavor), runbook.A.Cloud.GetNodeTemplate, n.templateInput())
 		if err != nil {
 			n.templateFailures++
 			// the loop fetches it again even after an error

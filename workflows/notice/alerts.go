@@ -37,7 +37,7 @@ func (s *sender) keepAlerts(ctx workflow.Context, r cluster.Receiver) {
 		s.kept[alertKey(r, n)] = keptAlert{cancel, workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
 			Summary: "resend the alert " + string(n.Type), StartToCloseTimeout: attemptTimeout, WaitForCancellation: true,
 			RetryPolicy: &temporal.RetryPolicy{InitialInterval: notify.AlertEvery, BackoffCoefficient: 1},
-		}), runbook.ANotices.SendNotice, in)}
+		}), runbook.A.Notices.SendNotice, in)}
 	}
 }
 

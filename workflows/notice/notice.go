@@ -114,7 +114,7 @@ func (s *sender) apply(u plan.NoticesUpdate) {
 // findReceivers returns who gets the messages.
 func (s *sender) findReceivers(ctx workflow.Context) (notify.FindReceiversResult, error) {
 	for {
-		out, err := runbook.Call(ctx, &s.Caller, s.Short("find the receivers"), runbook.ANotices.FindReceivers,
+		out, err := runbook.Call(ctx, &s.Caller, s.Short("find the receivers"), runbook.A.Notices.FindReceivers,
 			notify.FindReceiversInput{Cluster: s.in.Cluster, IgnoreStoreError: true})
 		if err == nil || ctx.Err() != nil {
 			return out, ctx.Err()
@@ -164,7 +164,7 @@ func (s *sender) deliver(ctx workflow.Context, r cluster.Receiver, n plan.Tracke
 		Summary: r.Kind + ": " + string(n.Type), StartToCloseTimeout: attemptTimeout, ScheduleToCloseTimeout: within,
 		RetryPolicy: &temporal.RetryPolicy{InitialInterval: 2 * time.Second, BackoffCoefficient: 2, MaximumInterval: time.Minute},
 	}
-	return runbook.Do(ctx, &s.Caller, opts, runbook.ANotices.SendNotice, s.message(r, n))
+	return runbook.Do(ctx, &s.Caller, opts, runbook.A.Notices.SendNotice, s.message(r, n))
 }
 
 func (s *sender) message(r cluster.Receiver, n plan.TrackedNotice) notify.SendNoticeInput {

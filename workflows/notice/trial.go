@@ -20,7 +20,7 @@ const trialTimeout = 30 * time.Second
 // test sends a test message to each receiver. Where it opens an incident or an alert, it ends that at once.
 func (s *sender) test(ctx workflow.Context) (api.SendNoticesResult, error) {
 	s.state.Run = workflow.GetInfo(ctx).WorkflowExecution.RunID
-	to, err := runbook.Call(ctx, &s.Caller, s.Short("find the receivers"), runbook.ANotices.FindReceivers,
+	to, err := runbook.Call(ctx, &s.Caller, s.Short("find the receivers"), runbook.A.Notices.FindReceivers,
 		notify.FindReceiversInput{Cluster: s.in.Cluster})
 	if err != nil {
 		return api.SendNoticesResult{}, err

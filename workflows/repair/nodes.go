@@ -72,7 +72,7 @@ func (r *nodeRepairs) observe(ctx workflow.Context) (step repairplan.RepairStep,
 	}
 	// The time before the call: its result may have waited for a worker.
 	began := workflow.Now(ctx)
-	view, err := runbook.Call(ctx, &r.Caller, r.Short("read the state of the nodes"), runbook.AWatch.FindUnreadyNodes, in)
+	view, err := runbook.Call(ctx, &r.Caller, r.Short("read the state of the nodes"), runbook.A.Watch.FindUnreadyNodes, in)
 	switch {
 	case ctx.Err() != nil:
 		return step, "", ctx.Err()
@@ -125,7 +125,7 @@ func (r *nodeRepairs) show(ctx workflow.Context, unknown string, notes []repairp
 func (r *nodeRepairs) act(ctx workflow.Context, step repairplan.RepairStep) {
 	for _, name := range step.Release {
 		released := repairplan.RepairStep{Node: repairplan.RepairNode{Name: name}}
-		if err := runbook.Do(ctx, &r.Caller, r.Short("let the autoscaler remove "+name), runbook.AKube.ReleaseNode, r.work(ctx, released)); err != nil {
+		if err := runbook.Do(ctx, &r.Caller, r.Short("let the autoscaler remove "+name), runbook.A.Kube.ReleaseNode, r.work(ctx, released)); err != nil {
 			workflow.GetLogger(ctx).Warn("the autoscaler cannot remove a node", "node", name, "error", runbook.MessageOf(err))
 		}
 	}

@@ -35,7 +35,7 @@ func (r *nodeRepairs) request(summary string) workflow.ActivityOptions {
 // start starts a stopped machine. If the cloud has no room for it, that counts as its start, since a new machine may find some. After any
 // other error it is tried again, and the machine stays.
 func (r *nodeRepairs) start(ctx workflow.Context, step repairplan.RepairStep) {
-	err := runbook.Do(ctx, &r.Caller, r.request("start "+step.Node.Name), runbook.ATalos.StartStoppedMachine, r.work(ctx, step))
+	err := runbook.Do(ctx, &r.Caller, r.request("start "+step.Node.Name), runbook.A.Talos.StartStoppedMachine, r.work(ctx, step))
 	if err == nil || runbook.KindOf(err) == fault.Capacity {
 		r.state = r.state.Started(step, workflow.Now(ctx))
 	} else {
@@ -61,11 +61,11 @@ func (r *nodeRepairs) reboot(ctx workflow.Context, step repairplan.RepairStep) e
 		Ref: r.in.Cluster, Group: step.Group, Machine: step.Node.ID, Holder: work.Holder, Reason: "repair: reboot",
 		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID + "-" + step.Node.ID,
 	}
-	if _, err := runbook.Call(ctx, &r.Caller, r.request("lease of "+step.Node.Name), runbook.AGroups.LeaseMember, lease); err != nil {
+	if _, err := runbook.Call(ctx, &r.Caller, r.request("lease of "+step.Node.Name), runbook.A.Groups.LeaseMember, lease); err != nil {
 		return err
 	}
 	// After an error the node may have got the command, so it counts as rebooted, too.
-	err = runbook.DoDisruptive(ctx, r.Disruption(plan.ForRepair), r.Waiting("reboot "+step.Node.Name, runbook.RebootTimeout), runbook.ATalos.RebootNode,
+	err = runbook.DoDisruptive(ctx, r.Disruption(plan.ForRepair), r.Waiting("reboot "+step.Node.Name, runbook.RebootTimeout), runbook.A.Talos.RebootNode,
 		talosact.RebootInput{NodeWorkInput: work, BootID: node.BootID})
 	if err != nil {
 		workflow.GetLogger(ctx).Warn("it is not known whether a node reboots", "node", step.Node.Name, "error", runbook.MessageOf(err))
@@ -76,13 +76,13 @@ func (r *nodeRepairs) reboot(ctx workflow.Context, step repairplan.RepairStep) e
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
 	// Without an answer the lease lasts until this workflow ends.
-	_, _ = runbook.Call(detached, &r.Caller, r.Short("return the lease of "+step.Node.Name), runbook.AGroups.LeaseMember, lease)
+	_, _ = runbook.Call(detached, &r.Caller, r.Short("return the lease of "+step.Node.Name), runbook.A.Groups.LeaseMember, lease)
 	return nil
 }
 
 // readNode reads what the machine API of a node says.
 func (r *nodeRepairs) readNode(ctx workflow.Context, work activities.NodeWorkInput) (upgradeplan.UpgradeNode, error) {
-	out, err := runbook.Call(ctx, &r.Caller, r.request("ask the machine API of "+work.Target.Node.Name), runbook.ATalos.ObserveNodes,
+	out, err := runbook.Call(ctx, &r.Caller, r.request("ask the machine API of "+work.Target.Node.Name), runbook.A.Talos.ObserveNodes,
 		talosact.ObserveNodesInput{Ref: r.in.Cluster, Nodes: []wire.UpgradeTarget{work.Target}})
 	if err == nil && len(out.Nodes) != 1 {
 		err = runbook.Fail(fault.Internal, "%d nodes were read instead of 1", len(out.Nodes))
@@ -96,7 +96,7 @@ func (r *nodeRepairs) readNode(ctx workflow.Context, work activities.NodeWorkInp
 // hold keeps the autoscaler from removing a node that is under repair. Without it both may act, and the group makes sure
 // that the node is removed once.
 func (r *nodeRepairs) hold(ctx workflow.Context, step repairplan.RepairStep) {
-	err := runbook.DoDisruptive(ctx, r.Disruption(plan.ForRepair), r.request("keep the autoscaler from removing "+step.Node.Name), runbook.AKube.HoldNode,
+	err := runbook.DoDisruptive(ctx, r.Disruption(plan.ForRepair), r.request("keep the autoscaler from removing "+step.Node.Name), runbook.A.Kube.HoldNode,
 		kubeact.HoldNodeInput{NodeWorkInput: r.work(ctx, step)})
 	if err == nil {
 		r.state = r.state.Holding(step)
@@ -113,7 +113,7 @@ func (r *nodeRepairs) replace(ctx workflow.Context, step repairplan.RepairStep) 
 		}
 	}
 	out, err := runbook.CallDisruptive(ctx, r.Disruption(plan.ForRepair), r.request("replace "+step.Node.Name),
-		runbook.AGroups.ReplaceMember, temporalact.ReplaceInput{
+		runbook.A.Groups.ReplaceMember, temporalact.ReplaceInput{
 			Ref: r.in.Cluster, Group: step.Group, Machine: step.Node.ID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, InPlace: source.InPlace,
 		})
 	if runbook.ReasonOf(err) == fault.LocalVolumes { // the node has one that its spec lacks

@@ -51,7 +51,7 @@ func (r *repair) begin(ctx workflow.Context, kind, name, node, problem string, s
 // openRecord reads the record of a ready cluster, or of one that mendsUnfinished accepts, and opens its cloud account.
 func (r *repair) openRecord(ctx workflow.Context) error {
 	name := r.Ref().Name
-	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: name})
+	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: name})
 	switch {
 	case runbook.KindOf(err) == fault.NotFound:
 		return runbook.Fail(fault.NotFound, "there is no cluster %q", name)

@@ -52,7 +52,7 @@ func ReplaceNode(ctx workflow.Context, in api.ReplaceNodeInput) (api.ReplaceNode
 func ReplaceWithin(ctx workflow.Context, book *runbook.Runbook, groups []string, node string, lose cluster.LossConsent,
 ) (out api.ReplaceNodeResult, begun bool, err error) {
 	p := &replacement{repair: repair{Runbook: book}, in: api.ReplaceNodeInput{Cluster: book.Ref().Name, Node: node, Lose: lose}}
-	p.record, err = runbook.Call(ctx, &p.Caller, p.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: p.in.Cluster})
+	p.record, err = runbook.Call(ctx, &p.Caller, p.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: p.in.Cluster})
 	if err != nil {
 		return out, false, err
 	}
@@ -111,7 +111,7 @@ func (p *replacement) warnOfFaults(ctx workflow.Context) {
 	if p.source.InPlace {
 		in.Node = p.old.Name
 	}
-	faults, _ := runbook.Call(ctx, &p.Caller, p.Short("check the volumes of "+in.Node), runbook.ACloud.FindMachineFaults, in) // its group reads them, too
+	faults, _ := runbook.Call(ctx, &p.Caller, p.Short("check the volumes of "+in.Node), runbook.A.Cloud.FindMachineFaults, in) // its group reads them, too
 	for _, f := range faults {
 		p.result.Message += fmt.Sprintf("; but %s; %s", f.What, f.Do)
 	}
@@ -204,7 +204,7 @@ func (p *replacement) findMachine(ctx workflow.Context) (err error) {
 
 func (p *replacement) requestReplacement(ctx workflow.Context, out, lost bool) error {
 	res, err := runbook.CallDisruptive(ctx, p.Disruption(plan.ForCommand), p.Short("replace "+p.old.Name),
-		runbook.AGroups.ReplaceMember, temporalact.ReplaceInput{
+		runbook.A.Groups.ReplaceMember, temporalact.ReplaceInput{
 			Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), OutOfEtcd: out, Lost: lost, InPlace: p.source.InPlace,
 			Lose: p.in.Lose, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 		})
@@ -223,7 +223,7 @@ func (p *replacement) replaceWorker(ctx workflow.Context) error {
 	}
 	err := p.Step(ctx, "wait until the old machine is replaced", func(ctx workflow.Context) error {
 		return p.RetryWhenResumed(ctx, "replacement of "+p.old.Name, func(ctx workflow.Context) error {
-			return runbook.Do(ctx, &p.Caller, p.Waiting("replacement of "+p.old.Name, limit), runbook.AGroups.WaitReplaced,
+			return runbook.Do(ctx, &p.Caller, p.Waiting("replacement of "+p.old.Name, limit), runbook.A.Groups.WaitReplaced,
 				temporalact.ReplaceInput{Ref: p.Ref(), Group: p.group, Machine: p.old.MachineID, By: p.result.By})
 		})
 	})

@@ -26,7 +26,7 @@ func (p *replacement) drainIfWritable(ctx workflow.Context, x *runbook.Disruptio
 	if m, _ := p.FindMember(p.old.MachineID); p.isMember && !m.HasNoMachine() {
 		in.Volumes = p.volumeCheck(m)
 	}
-	etcd, err := runbook.Call(ctx, &p.Caller, p.Waiting("check that etcd can spare "+in.Name, p.Timing().Bootstrap), runbook.AEtcd.PrepareEtcdRemoval, in)
+	etcd, err := runbook.Call(ctx, &p.Caller, p.Waiting("check that etcd can spare "+in.Name, p.Timing().Bootstrap), runbook.A.Etcd.PrepareEtcdRemoval, in)
 	if err != nil || etcd.ReadOnly {
 		return etcd.ReadOnly, err
 	}
@@ -61,11 +61,11 @@ func (p *replacement) drainControlPlane(ctx workflow.Context, x *runbook.Disrupt
 		machines = nil
 	}
 	p.cordoned = true
-	if _, err := runbook.CallDisruptive(ctx, x, p.Short("cordon "+m.Name), runbook.AKube.CordonNode,
+	if _, err := runbook.CallDisruptive(ctx, x, p.Short("cordon "+m.Name), runbook.A.Kube.CordonNode,
 		kubeact.CordonNodeInput{Kube: kube, Name: m.Name, Machines: machines, Removal: true, Volumes: p.volumeCheck(m)}); err != nil {
 		return err
 	}
-	_, err = runbook.CallDisruptive(ctx, x, p.Waiting("drain "+m.Name, p.Timing().Drain), runbook.AKube.DrainNode,
+	_, err = runbook.CallDisruptive(ctx, x, p.Waiting("drain "+m.Name, p.Timing().Drain), runbook.A.Kube.DrainNode,
 		kubeact.DrainNodeInput{Kube: kube, Name: m.Name, Machines: machines, Group: p.group, Volumes: p.volumeCheck(m)})
 	return err
 }
@@ -97,7 +97,7 @@ func (p *replacement) uncordon(ctx workflow.Context) {
 	defer cancel()
 	opts := p.Short("uncordon " + p.old.Name)
 	opts.ScheduleToCloseTimeout = requestTimeout
-	_, err := runbook.Call(detached, &p.Caller, opts, runbook.ADrift.RestoreNodes, drift.RestoreNodesInput{Ref: p.Ref(), Uncordon: []string{p.old.Name}})
+	_, err := runbook.Call(detached, &p.Caller, opts, runbook.A.Drift.RestoreNodes, drift.RestoreNodesInput{Ref: p.Ref(), Uncordon: []string{p.old.Name}})
 	if err != nil {
 		p.Note(detached, "%s may still be cordoned: %s", p.old.Name, runbook.MessageOf(err))
 	}

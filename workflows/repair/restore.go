@@ -154,7 +154,7 @@ func (s *restoration) withOldMachines(err error) error {
 
 // readSnapshot fails if the snapshot is damaged or of another cluster.
 func (s *restoration) readSnapshot(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &s.Caller, s.Transferring("read the snapshot", s.Timing().Image), runbook.ARestores.CheckSnapshot,
+	out, err := runbook.Call(ctx, &s.Caller, s.Transferring("read the snapshot", s.Timing().Image), runbook.A.Restores.CheckSnapshot,
 		backup.CheckSnapshotInput{Ref: s.Ref(), Snapshot: s.in.Snapshot})
 	s.takenBy = out.TakenBy
 	return err
@@ -204,7 +204,7 @@ func (s *restoration) proveGone(ctx workflow.Context) error {
 	if s.Spec.Endpoint.Address != "" {
 		return nil
 	}
-	_, err = runbook.Call(ctx, &s.Caller, s.Short("find the endpoint"), runbook.ACloud.GetEndpointHost,
+	_, err = runbook.Call(ctx, &s.Caller, s.Short("find the endpoint"), runbook.A.Cloud.GetEndpointHost,
 		cloudact.EndpointInput{Cloud: s.Spec.Cloud, Have: owned.Resources})
 	if runbook.KindOf(err) != fault.Internal {
 		return err
@@ -286,7 +286,7 @@ func (s *restoration) replacePool(ctx workflow.Context) error {
 // replaceOld tells the group to replace an old control plane, and with keep to keep its machine. Called
 // again without keep, the group deletes the machine.
 func (s *restoration) replaceOld(ctx workflow.Context, summary string, n cluster.NodeAddress, keep bool) (temporalact.ReplaceResult, error) {
-	return runbook.CallDisruptive(ctx, s.Disruption(plan.ForRestore), s.Short(summary), runbook.AGroups.ReplaceMember, temporalact.ReplaceInput{
+	return runbook.CallDisruptive(ctx, s.Disruption(plan.ForRestore), s.Short(summary), runbook.A.Groups.ReplaceMember, temporalact.ReplaceInput{
 		Ref: s.Ref(), Group: cluster.ControlPlaneGroup, Machine: n.MachineID, OutOfEtcd: true, Lost: true, Keep: keep, Replaced: s.oldKept && !keep,
 		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, SharesNoEtcd: len(s.old) == 1 && keep == s.keepsOld,
 	})
@@ -296,7 +296,7 @@ func (s *restoration) replaceOld(ctx workflow.Context, summary string, n cluster
 func (s *restoration) stopOld(ctx workflow.Context) error {
 	return s.RetryWhenResumed(ctx, "turn the old control planes off", func(ctx workflow.Context) error {
 		return runbook.DoDisruptive(ctx, s.Disruption(plan.ForRestore), s.Waiting("turn the old control planes off", s.Timing().Running),
-			runbook.ATalos.StopControlPlanes,
+			runbook.A.Talos.StopControlPlanes,
 			talosact.StopControlPlanesInput{Ref: s.Ref(), Nodes: s.targets()})
 	})
 }
@@ -352,7 +352,7 @@ func (s *restoration) restoreEtcd(ctx workflow.Context) error {
 			return err
 		}
 		return blamePatch(s, runbook.DoDisruptive(ctx, s.Disruption(plan.ForRestore), s.Transferring("restore etcd on "+target.Node.Name, s.Timing().Bootstrap),
-			runbook.ARestores.RestoreEtcd,
+			runbook.A.Restores.RestoreEtcd,
 			backup.RestoreEtcdInput{
 				NodeWorkInput: activities.NodeWorkInput{Ref: s.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
 				Snapshot:      s.in.Snapshot, Peers: peers, Replaces: s.record.BootstrapMachine,
@@ -370,7 +370,7 @@ func (s *restoration) waitKubernetes(ctx workflow.Context) error {
 		return err
 	}
 	err := s.RetryWhenResumed(ctx, "Kubernetes API", func(ctx workflow.Context) error {
-		return blamePatch(s, runbook.Do(ctx, &s.Caller, s.Waiting("Kubernetes API", s.Timing().Bootstrap), runbook.AKube.WaitKubernetesAPI,
+		return blamePatch(s, runbook.Do(ctx, &s.Caller, s.Waiting("Kubernetes API", s.Timing().Bootstrap), runbook.A.Kube.WaitKubernetesAPI,
 			kubeact.WaitAPIInput{Ref: s.Ref()}))
 	})
 	if err == nil && !s.keepsObjects {

@@ -110,7 +110,7 @@ func (k *kineRestoration) objects() backup.ObjectsInput {
 func (k *kineRestoration) findObjects(ctx workflow.Context) (err error) {
 	opts := k.Short(stepDatabase)
 	opts.RetryPolicy.MaximumAttempts = databaseAttempts
-	if k.holds, err = runbook.Call(ctx, &k.Caller, opts, runbook.ARestores.FindObjects, k.objects()); err != nil {
+	if k.holds, err = runbook.Call(ctx, &k.Caller, opts, runbook.A.Restores.FindObjects, k.objects()); err != nil {
 		return err
 	}
 	if k.in.OnlyIfGone && k.holds {
@@ -172,7 +172,7 @@ func (k *kineRestoration) adopt(ctx workflow.Context) error {
 	for _, m := range k.controlPlanes().Members() {
 		change.ControlPlanes = append(change.ControlPlanes, runbook.AddressOf(m))
 	}
-	rec, err := runbook.Call(ctx, &k.Caller, k.Short("record the control planes of the unfinished restore"), runbook.ARecords.UpdateRecord, change)
+	rec, err := runbook.Call(ctx, &k.Caller, k.Short("record the control planes of the unfinished restore"), runbook.A.Records.UpdateRecord, change)
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (k *kineRestoration) prepare(ctx workflow.Context) error {
 
 func (k *kineRestoration) recordRestoring(ctx workflow.Context, restoring cluster.Restoring) error {
 	err := k.RetryWhenResumed(ctx, "database", func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &k.Caller, k.Short(stepPrepare), runbook.ARestores.PrepareDatabase,
+		out, err := runbook.Call(ctx, &k.Caller, k.Short(stepPrepare), runbook.A.Restores.PrepareDatabase,
 			backup.PrepareDatabaseInput{ObjectsInput: k.objects(), Restoring: restoring})
 		if err == nil {
 			k.record, k.holds = out.Record, out.Holds // the references may name another database by now
@@ -285,14 +285,14 @@ func (k *kineRestoration) ask(ctx workflow.Context, question string) error {
 
 func (k *kineRestoration) restoreObjects(ctx workflow.Context) error {
 	return k.RetryWhenResumed(ctx, "database", func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &k.Caller, k.Transferring(stepObjects, k.Timing().Image), runbook.ARestores.RestoreObjects,
+		return runbook.Do(ctx, &k.Caller, k.Transferring(stepObjects, k.Timing().Image), runbook.A.Restores.RestoreObjects,
 			backup.RestoreObjectsInput{Ref: k.Ref(), Snapshot: k.in.Snapshot, Since: k.record.Restoring.Since})
 	})
 }
 
 // deleteLostNodes is for worker nodes that were lost with the control planes. These are back by then, so a failure is only noted.
 func (k *kineRestoration) deleteLostNodes(ctx workflow.Context) error {
-	_, err := runbook.Call(ctx, &k.Caller, k.Waiting(stepLostNode, min(reapplyWithin, k.Timing().Joined)), runbook.AEtcd.DeleteLostNodes,
+	_, err := runbook.Call(ctx, &k.Caller, k.Waiting(stepLostNode, min(reapplyWithin, k.Timing().Joined)), runbook.A.Etcd.DeleteLostNodes,
 		etcdact.DeleteLostNodesInput{Ref: k.Ref()})
 	if err != nil && ctx.Err() == nil {
 		k.Note(ctx, "Node objects of lost machines may be left: %s", runbook.MessageOf(err))

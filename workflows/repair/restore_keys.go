@@ -14,7 +14,7 @@ func (s *restoration) acceptFormerKeys(ctx workflow.Context) error {
 	if len(s.record.Former.Keys) == 0 || s.keepsObjects {
 		return nil
 	}
-	rec, err := runbook.Call(ctx, &s.Caller, s.Short("accept previous encryption keys"), runbook.ARotations.AcceptFormerKeys,
+	rec, err := runbook.Call(ctx, &s.Caller, s.Short("accept previous encryption keys"), runbook.A.Rotations.AcceptFormerKeys,
 		rotate.RotationInput{Ref: s.Ref(), ID: workflow.GetInfo(ctx).OriginalRunID + "-restore"})
 	if err != nil {
 		return err

@@ -50,7 +50,7 @@ func (s *restoration) proveLost(ctx workflow.Context) error {
 		return err
 	}
 	in.MayBeCorrupt = true
-	loss, err := runbook.Call(ctx, &s.Caller, s.Waiting(stepConfirm, s.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost, in)
+	loss, err := runbook.Call(ctx, &s.Caller, s.Waiting(stepConfirm, s.Timing().Bootstrap), runbook.A.Etcd.ProveEtcdLost, in)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (s *restoration) proveLost(ctx workflow.Context) error {
 }
 
 func (s *restoration) proveLoss(ctx workflow.Context, in etcdact.EtcdLossInput) error {
-	_, err := runbook.Call(ctx, &s.Caller, s.Waiting(stepConfirm, s.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost, in)
+	_, err := runbook.Call(ctx, &s.Caller, s.Waiting(stepConfirm, s.Timing().Bootstrap), runbook.A.Etcd.ProveEtcdLost, in)
 	return err
 }
 
@@ -83,7 +83,7 @@ func (s *restoration) endEtcd(ctx workflow.Context) error {
 
 // resetOld gives the old machines back to their pool. Their group would take the first replacement while the others still have a quorum.
 func (s *restoration) resetOld(ctx workflow.Context) error {
-	machines, err := runbook.Call(ctx, &s.Caller, s.Short("list the machines"), runbook.ACloud.ListMachines,
+	machines, err := runbook.Call(ctx, &s.Caller, s.Short("list the machines"), runbook.A.Cloud.ListMachines,
 		cloudact.ListMachinesInput{Cloud: s.Spec.Cloud, Owner: s.Owner()})
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ const (
 // protect notes the worker nodes in the record whose volumes the restored etcd may lack. That leaves out only the machines that their
 // groups have created and still wait for.
 func (s *restoration) protect(ctx workflow.Context) error {
-	machines, err := runbook.Call(ctx, &s.Caller, s.Short("list the machines"), runbook.ACloud.ListMachines,
+	machines, err := runbook.Call(ctx, &s.Caller, s.Short("list the machines"), runbook.A.Cloud.ListMachines,
 		cloudact.ListMachinesInput{Cloud: s.Spec.Cloud, Owner: s.Owner()})
 	if err != nil {
 		return err
@@ -38,7 +38,7 @@ func (s *restoration) protect(ctx workflow.Context) error {
 	s.left.Book = s.Runbook
 	s.left.Find(slices.DeleteFunc(machines, func(m cloud.Machine) bool { return awaited[m.Name] }))
 	s.record.Survivors = s.left.ForRecord(ctx)
-	_, err = runbook.Call(ctx, &s.Caller, s.Short("record the surviving worker nodes"), runbook.ARecords.UpdateRecord,
+	_, err = runbook.Call(ctx, &s.Caller, s.Short("record the surviving worker nodes"), runbook.A.Records.UpdateRecord,
 		activities.RecordChange{Ref: s.Ref(), Survivors: &s.record.Survivors})
 	return err
 }

@@ -83,7 +83,7 @@ func (r *replicaRestoration) afterLoss(do, otherwise func(workflow.Context) erro
 func (r *replicaRestoration) find(ctx workflow.Context) (err error) {
 	opts := r.Transferring(stepReplica, r.Timing().Image)
 	opts.RetryPolicy.MaximumAttempts = databaseAttempts
-	if r.found, err = runbook.Call(ctx, &r.Caller, opts, runbook.ARestores.FindReplica, r.objects()); err != nil {
+	if r.found, err = runbook.Call(ctx, &r.Caller, opts, runbook.A.Restores.FindReplica, r.objects()); err != nil {
 		return err
 	}
 	if r.in.OnlyIfGone && r.found.Holds {
@@ -125,7 +125,7 @@ func (r *replicaRestoration) successorFailed(ctx workflow.Context) (bool, error)
 
 // lastControlPlane returns the name of the machine that has served last; empty if it is gone.
 func (r *replicaRestoration) lastControlPlane(ctx workflow.Context) (string, error) {
-	machines, err := runbook.Call(ctx, &r.Caller, r.Short("list the machines"), runbook.ACloud.ListMachines,
+	machines, err := runbook.Call(ctx, &r.Caller, r.Short("list the machines"), runbook.A.Cloud.ListMachines,
 		cloudact.ListMachinesInput{Cloud: r.Spec.Cloud, Owner: r.Owner()})
 	for _, m := range machines {
 		if m.Ref.ID == r.record.BootstrapMachine && m.State != cloud.MachineDeleting {
@@ -187,7 +187,7 @@ func (r *replicaRestoration) reconnect(ctx workflow.Context) bool {
 	opts := r.Short("connect " + m.Name + " to the bucket")
 	opts.RetryPolicy.MaximumAttempts = databaseAttempts
 	in := datastore.KineInput{Ref: r.Ref(), Node: runbook.AddressOf(m)}
-	return runbook.DoDisruptive(ctx, r.Disruption(plan.ForRestore), opts, runbook.ADatastore.RestartKine, in) == nil
+	return runbook.DoDisruptive(ctx, r.Disruption(plan.ForRestore), opts, runbook.A.Datastore.RestartKine, in) == nil
 }
 
 func (r *replicaRestoration) mustAsk() bool { return r.disk != "" && !r.consents }

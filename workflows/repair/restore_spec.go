@@ -41,10 +41,10 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 	}
 	s.BlocksOnRefusal = false // the reference of a Secret may have been withdrawn since it was set
 	var due []cluster.Work
-	_, err := runbook.Call(ctx, &s.Caller, within("nodes that are gone"), runbook.AEtcd.DeleteLostNodes, etcdact.DeleteLostNodesInput{Ref: ref})
+	_, err := runbook.Call(ctx, &s.Caller, within("nodes that are gone"), runbook.A.Etcd.DeleteLostNodes, etcdact.DeleteLostNodesInput{Ref: ref})
 	failed("the removal of nodes that are gone", err)
 	// Talos never updates them, so kube-proxy would stay at the version of the snapshot.
-	out, err := runbook.Call(ctx, &s.Caller, within("Talos' bootstrap manifests"), runbook.AManifests.SyncBootstrapManifests,
+	out, err := runbook.Call(ctx, &s.Caller, within("Talos' bootstrap manifests"), runbook.A.Manifests.SyncBootstrapManifests,
 		manifestact.SyncBootstrapInput{Ref: ref, Nodes: s.controlPlanes().Targets()})
 	if err == nil && out.Reason != "" {
 		err = runbook.Fail(fault.NotYet, "%s", out.Reason)
@@ -52,15 +52,15 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 	if failed("Talos' bootstrap manifests", err) {
 		due = append(due, cluster.Work{Kind: cluster.WorkBootstrap})
 	}
-	_, err = runbook.Call(ctx, &s.Caller, within("labels and taints"), runbook.ADrift.RestoreNodes,
+	_, err = runbook.Call(ctx, &s.Caller, within("labels and taints"), runbook.A.Drift.RestoreNodes,
 		drift.RestoreNodesInput{Ref: ref, AllTaints: true})
 	failed("labels and taints", err)
 	if len(spec.Secrets) > 0 {
-		_, err := runbook.Call(ctx, &s.Caller, within("secrets"), runbook.AManifests.SetKubeSecrets, manifestact.SetKubeSecretsInput{Ref: ref})
+		_, err := runbook.Call(ctx, &s.Caller, within("secrets"), runbook.A.Manifests.SetKubeSecrets, manifestact.SetKubeSecretsInput{Ref: ref})
 		failed("Secrets", err)
 	}
 	if len(spec.Addons) > 0 { // manifests may need their kinds
-		out, err := runbook.Call(ctx, &s.Caller, within("addons"), runbook.AAddons.InstallAddons, addons.InstallAddonsInput{Ref: ref, Behind: true})
+		out, err := runbook.Call(ctx, &s.Caller, within("addons"), runbook.A.Addons.InstallAddons, addons.InstallAddonsInput{Ref: ref, Behind: true})
 		failed("addons", err)
 		for _, p := range out.Problems {
 			s.missing = append(s.missing, p.String())
@@ -72,7 +72,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		}
 	}
 	if len(spec.Manifests) > 0 {
-		_, err := runbook.Call(ctx, &s.Caller, within("manifests"), runbook.AManifests.ApplyUpgradeManifests,
+		_, err := runbook.Call(ctx, &s.Caller, within("manifests"), runbook.A.Manifests.ApplyUpgradeManifests,
 			manifestact.ApplyUpgradeManifestsInput{Ref: ref})
 		if failed("manifests", err) {
 			due = append(due, activities.WorkOnObjects(spec.Manifests, nil)...)
@@ -80,9 +80,9 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 	}
 	if spec.HasIsolation() { // the snapshot may be older
 		in := manifestact.IsolatePodsInput{Ref: ref}
-		pods, err := runbook.Call(ctx, &s.Caller, within("isolate pods"), runbook.AManifests.IsolatePods, in)
+		pods, err := runbook.Call(ctx, &s.Caller, within("isolate pods"), runbook.A.Manifests.IsolatePods, in)
 		if len(pods.Misplaced) > 0 {
-			_, err = runbook.CallDisruptive(ctx, s.Disruption(plan.ForRestore), within("restart DaemonSets"), runbook.AManifests.PlaceDaemonSets, in)
+			_, err = runbook.CallDisruptive(ctx, s.Disruption(plan.ForRestore), within("restart DaemonSets"), runbook.A.Manifests.PlaceDaemonSets, in)
 		}
 		failed("the admission policy for control planes", err)
 	}
@@ -91,7 +91,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 	}
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
-	_, err = runbook.Call(detached, &s.Caller, s.Short("record what is left to apply"), runbook.ARecords.UpdateRecord,
+	_, err = runbook.Call(detached, &s.Caller, s.Short("record what is left to apply"), runbook.A.Records.UpdateRecord,
 		activities.RecordChange{Ref: ref, Pending: due})
 	return err
 }
@@ -103,7 +103,7 @@ func renewCredential(ctx workflow.Context, s *restoration) {
 		defer func(blocks bool) { s.BlocksOnRefusal = blocks }(s.BlocksOnRefusal)
 		s.BlocksOnRefusal = false
 		_, _ = runbook.Call(ctx, &s.Caller, s.Waiting("the cluster's cloud credential", min(reapplyWithin, s.Timing().Joined)),
-			runbook.AManifests.SetKubeSecrets, manifestact.OnlyOwnCredential(s.Ref(), s.record.Spec))
+			runbook.A.Manifests.SetKubeSecrets, manifestact.OnlyOwnCredential(s.Ref(), s.record.Spec))
 	}
 }
 

@@ -19,7 +19,7 @@ func (s *restoration) dropAhead(ctx workflow.Context) error {
 			return nil // an earlier run has asked for machines, which may have the newer one
 		}
 	}
-	rec, err := runbook.Call(ctx, &s.Caller, s.Short("return to the recorded Kubernetes"), runbook.ARecords.UpdateRecord,
+	rec, err := runbook.Call(ctx, &s.Caller, s.Short("return to the recorded Kubernetes"), runbook.A.Records.UpdateRecord,
 		activities.RecordChange{Ref: s.Ref(), Restored: s.takenBy})
 	if err != nil {
 		return err

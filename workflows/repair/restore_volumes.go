@@ -23,7 +23,7 @@ func checkVolumes(ctx workflow.Context, s *restoration, restored bool) error {
 	case s.in.UnreachableIsLost:
 		again = remedy.ConfirmLoss(s.in.Cluster, s.in.Snapshot.Key)
 	}
-	return runbook.Do(ctx, &s.Caller, s.Waiting("check for local volumes", s.Timing().Bootstrap), runbook.ATalos.CheckOldVolumes, talosact.OldVolumesInput{
+	return runbook.Do(ctx, &s.Caller, s.Waiting("check for local volumes", s.Timing().Bootstrap), runbook.A.Talos.CheckOldVolumes, talosact.OldVolumesInput{
 		Ref: s.Ref(), Nodes: s.old, Lose: s.in.Lose, Command: s.in.WithFile(again), Restored: restored,
 	})
 }

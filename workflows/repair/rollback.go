@@ -78,7 +78,7 @@ func (b *rollback) findNode(ctx workflow.Context) error {
 // observe reads the versions of the node. A node that does not answer cannot be rolled back.
 func (b *rollback) observe(ctx workflow.Context) (upgradeplan.UpgradeNode, error) {
 	stage := b.recordedStage()
-	out, err := runbook.Call(ctx, &b.Caller, b.Waiting("read the versions of "+b.target.Node.Name, b.Timing().Joined), runbook.ATalos.ObserveNodes,
+	out, err := runbook.Call(ctx, &b.Caller, b.Waiting("read the versions of "+b.target.Node.Name, b.Timing().Joined), runbook.A.Talos.ObserveNodes,
 		talosact.ObserveNodesInput{Ref: b.Ref(), Nodes: []wire.UpgradeTarget{b.target}, Stage: &stage})
 	switch {
 	case err != nil:

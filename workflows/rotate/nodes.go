@@ -177,7 +177,7 @@ func (r *rotation) node(ctx workflow.Context, s rotationplan.RotationStep, plane
 		if err == nil || ctx.Err() != nil || t.Role == cluster.RoleControlPlane {
 			return err
 		}
-		group, lost := runbook.Call(ctx, &r.Caller, r.Short("read group "+t.Group), runbook.AGroups.ReadGroup,
+		group, lost := runbook.Call(ctx, &r.Caller, r.Short("read group "+t.Group), runbook.A.Groups.ReadGroup,
 			temporalact.ReadGroupInput{Ref: r.Ref(), Group: t.Group})
 		remains := slices.ContainsFunc(group.Members, func(m activities.GroupMember) bool {
 			return m.ID == t.Node.MachineID && stays(runbook.AnsweredMember{GroupMember: m})
@@ -194,12 +194,12 @@ func (r *rotation) change(ctx workflow.Context, x *runbook.Disruption, s rotatio
 	if t.Role == cluster.RoleControlPlane {
 		stable = min(stableTime, 10*r.Timing().Poll)
 		// Components restart, but not etcd; it must not have problems of its own meanwhile.
-		if _, err := runbook.Call(ctx, &r.Caller, r.Waiting("etcd is healthy", r.Timing().Bootstrap), runbook.AEtcd.WaitEtcdGate,
+		if _, err := runbook.Call(ctx, &r.Caller, r.Waiting("etcd is healthy", r.Timing().Bootstrap), runbook.A.Etcd.WaitEtcdGate,
 			etcdact.EtcdGateInput{Ref: r.Ref(), Nodes: planes}); err != nil {
 			return err
 		}
 	}
-	out, err := runbook.CallDisruptive(ctx, x, r.Waiting("apply the config of "+t.Node.Name, r.Timing().Bootstrap), runbook.ATalos.ApplyMachineConfig,
+	out, err := runbook.CallDisruptive(ctx, x, r.Waiting("apply the config of "+t.Node.Name, r.Timing().Bootstrap), runbook.A.Talos.ApplyMachineConfig,
 		talosact.ApplyConfigInput{NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: t}, KeepVersions: true})
 	if err != nil {
 		return err
@@ -207,6 +207,6 @@ func (r *rotation) change(ctx workflow.Context, x *runbook.Disruption, s rotatio
 	if out.Staged {
 		return runbook.Fail(fault.NotYet, "it needs a reboot to apply the config; reboot the node")
 	}
-	return runbook.Do(ctx, &r.Caller, r.Waiting("verify that "+t.Node.Name+" has it", r.Timing().Joined), runbook.ARotations.ProveRotation,
+	return runbook.Do(ctx, &r.Caller, r.Waiting("verify that "+t.Node.Name+" has it", r.Timing().Joined), runbook.A.Rotations.ProveRotation,
 		rotate.ProveRotationInput{RotationInput: r.id(), Target: t, Phase: s.Phase, Stable: stable})
 }

@@ -52,7 +52,7 @@ func (o objects) renew(ctx workflow.Context) error {
 
 // renewTokens waits until no pod needs the old key: pods get new tokens from their kubelets.
 func (o objects) renewTokens(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &o.Caller, o.Short("renew tokens of service accounts"), runbook.ARotations.RenewTokens, o.id)
+	out, err := runbook.Call(ctx, &o.Caller, o.Short("renew tokens of service accounts"), runbook.A.Rotations.RenewTokens, o.id)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (o objects) renewTokens(ctx workflow.Context) error {
 
 func (o objects) encrypt(ctx workflow.Context) error {
 	return o.RetryWhenResumed(ctx, "encrypt Secrets", func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &o.Caller, o.Waiting("encrypt Secrets with the new key", o.Timing().Image), runbook.ARotations.EncryptSecrets, o.id)
+		out, err := runbook.Call(ctx, &o.Caller, o.Waiting("encrypt Secrets with the new key", o.Timing().Image), runbook.A.Rotations.EncryptSecrets, o.id)
 		o.result.Encrypted += out.Written
 		return err
 	})
@@ -85,7 +85,7 @@ func (o objects) revoke(ctx workflow.Context) error {
 	}
 	what := "revoke the old " + string(o.secret)
 	return o.RetryWhenResumed(ctx, what, func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &o.Caller, o.Waiting(what, o.Timing().Joined), runbook.ARotations.RevokeSecret, o.id)
+		out, err := runbook.Call(ctx, &o.Caller, o.Waiting(what, o.Timing().Joined), runbook.A.Rotations.RevokeSecret, o.id)
 		if o.secret == cluster.BootstrapToken {
 			o.result.OtherTokens = out.OtherTokens
 		}

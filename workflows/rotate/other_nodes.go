@@ -34,7 +34,7 @@ func (r *rotation) checkOtherNodes(ctx workflow.Context) error {
 		for _, m := range members {
 			in.Members = append(in.Members, m.Name)
 		}
-		out, err = runbook.Call(ctx, &r.Caller, r.Short("find nodes that are in no group"), runbook.ARotations.FindOtherNodes, in)
+		out, err = runbook.Call(ctx, &r.Caller, r.Short("find nodes that are in no group"), runbook.A.Rotations.FindOtherNodes, in)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier, done
 	opts.HeartbeatTimeout = min(opts.HeartbeatTimeout, pauseNotice)
 	var out rotate.RestartClientsResult
 	err := o.pauses.interrupt(ctx, func(ctx workflow.Context) (err error) {
-		out, err = runbook.CallDisruptive(ctx, o.pauses.disruption(), opts, runbook.ARotations.RestartClients,
+		out, err = runbook.CallDisruptive(ctx, o.pauses.disruption(), opts, runbook.A.Rotations.RestartClients,
 			rotate.RestartClientsInput{RotationInput: o.id, Tier: tier, Done: *done})
 		return err
 	})
@@ -51,12 +51,12 @@ func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier, done
 	}
 	o.result.Restarted = append(o.result.Restarted, out.Workloads...)
 	if tier == cluster.TierNetwork {
-		if err := o.noteLate(ctx, runbook.DoDisruptive(ctx, o.pauses.disruption(), o.Waiting("replace the CNI pods", limit), runbook.ARotations.EvictOldPods,
+		if err := o.noteLate(ctx, runbook.DoDisruptive(ctx, o.pauses.disruption(), o.Waiting("replace the CNI pods", limit), runbook.A.Rotations.EvictOldPods,
 			rotate.EvictOldPodsInput{RotationInput: o.id, Workloads: out.Workloads})); err != nil {
 			return err
 		}
 	}
-	return o.noteLate(ctx, runbook.Do(ctx, &o.Caller, o.Waiting("rollout of the restarted workloads", limit), runbook.AManifests.WaitRollout,
+	return o.noteLate(ctx, runbook.Do(ctx, &o.Caller, o.Waiting("rollout of the restarted workloads", limit), runbook.A.Manifests.WaitRollout,
 		manifestact.WaitRolloutInput{Ref: o.Ref(), Workloads: out.Workloads}))
 }
 

@@ -161,7 +161,7 @@ func (r *rotation) plan(ctx workflow.Context) error {
 	if s := r.in.State; s != nil {
 		in.Secrets, r.result = s.Left, s.Result
 	}
-	out, err := runbook.Call(ctx, &r.Caller, r.conflictIsFinal("check which secrets can be replaced"), runbook.ARotations.PlanRotation, in)
+	out, err := runbook.Call(ctx, &r.Caller, r.conflictIsFinal("check which secrets can be replaced"), runbook.A.Rotations.PlanRotation, in)
 	if runbook.KindOf(err) == fault.NotFound {
 		return runbook.Fail(fault.NotFound, "there is no cluster %q", r.in.Cluster)
 	}
@@ -215,7 +215,7 @@ const snapshotAttempts = 5
 func (r *rotation) snapshot(ctx workflow.Context) error {
 	opts := r.Waiting("snapshot of etcd", r.Timing().Image)
 	opts.RetryPolicy.MaximumAttempts = snapshotAttempts
-	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.ASnapshots.StoreSnapshot, backup.StoreSnapshotInput{Ref: r.Ref(), At: workflow.Now(ctx)})
+	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.A.Snapshots.StoreSnapshot, backup.StoreSnapshotInput{Ref: r.Ref(), At: workflow.Now(ctx)})
 	if err == nil {
 		r.result.Snapshots = append(r.result.Snapshots, out.Snapshot)
 	}
@@ -226,13 +226,13 @@ func (r *rotation) snapshot(ctx workflow.Context) error {
 func (r *rotation) backUp(ctx workflow.Context) error {
 	opts := r.Waiting("back up etcd", runbook.TransferLimit)
 	opts.RetryPolicy.MaximumAttempts = snapshotAttempts
-	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.ABackups.TakeBackup, backup.TakeBackupInput{Ref: r.Ref(), At: workflow.Now(ctx)})
+	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.A.Backups.TakeBackup, backup.TakeBackupInput{Ref: r.Ref(), At: workflow.Now(ctx)})
 	if err != nil {
 		return err
 	}
 	r.result.Snapshots = append(r.result.Snapshots, wire.SnapshotResult{Key: out.Backup.Key, SHA256: out.Backup.SHA256, Bytes: out.Backup.Bytes})
 	opts.Summary = "verify the backup"
-	checked, err := runbook.Call(ctx, &r.Caller, opts, runbook.ABackups.CheckBackup, backup.CheckBackupInput{Ref: r.Ref(), Key: out.Backup.Key})
+	checked, err := runbook.Call(ctx, &r.Caller, opts, runbook.A.Backups.CheckBackup, backup.CheckBackupInput{Ref: r.Ref(), Key: out.Backup.Key})
 	if err == nil && !checked.Backup.Proven() {
 		err = runbook.Fail(fault.Invalid, "the backup %s is damaged", out.Backup.Key)
 	}
@@ -246,7 +246,7 @@ const credentialWithin = 5 * time.Minute
 func (r *rotation) cloudCredential(ctx workflow.Context) error {
 	r.BlocksOnRefusal = false
 	defer func() { r.BlocksOnRefusal = true }()
-	_, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepCredential, credentialWithin), runbook.AManifests.SetKubeSecrets,
+	_, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepCredential, credentialWithin), runbook.A.Manifests.SetKubeSecrets,
 		manifestact.OnlyOwnCredential(r.Ref(), r.Spec))
 	if err != nil && ctx.Err() == nil {
 		r.Note(ctx, "the cluster's cloud credential is not replaced: %s; then run: %s", runbook.MessageOf(err), remedy.Reapply(remedy.File))
@@ -275,7 +275,7 @@ func (r *rotation) id() rotate.RotationInput {
 }
 
 func (r *rotation) renew(ctx workflow.Context, name cluster.SecretName) error {
-	return r.update(runbook.Call(ctx, &r.Caller, r.conflictIsFinal("store a new "+string(name)), runbook.ARotations.BeginRotation,
+	return r.update(runbook.Call(ctx, &r.Caller, r.conflictIsFinal("store a new "+string(name)), runbook.A.Rotations.BeginRotation,
 		rotate.BeginRotationInput{
 			RotationInput: rotate.RotationInput{Ref: r.Ref(), ID: workflow.GetInfo(ctx).OriginalRunID + "-" + string(name)},
 			Secret:        name, From: r.record.Pinned.Bundle,
@@ -284,13 +284,13 @@ func (r *rotation) renew(ctx workflow.Context, name cluster.SecretName) error {
 
 // advance records the phase, so that new machines get it.
 func (r *rotation) advance(ctx workflow.Context, s rotationplan.RotationStep) error {
-	return r.update(runbook.Call(ctx, &r.Caller, r.conflictIsFinal("record: "+describe(s)), runbook.ARotations.AdvanceRotation,
+	return r.update(runbook.Call(ctx, &r.Caller, r.conflictIsFinal("record: "+describe(s)), runbook.A.Rotations.AdvanceRotation,
 		rotate.AdvanceRotationInput{RotationInput: r.id(), Step: s}))
 }
 
 func (r *rotation) complete(ctx workflow.Context) error {
 	name := r.record.Rotation.Secret
-	err := r.update(runbook.Call(ctx, &r.Caller, r.conflictIsFinal("update the record"), runbook.ARotations.FinishRotation, r.id()))
+	err := r.update(runbook.Call(ctx, &r.Caller, r.conflictIsFinal("update the record"), runbook.A.Rotations.FinishRotation, r.id()))
 	if err == nil {
 		r.left = slices.DeleteFunc(r.left, func(o cluster.SecretName) bool { return o == name })
 		r.result.Secrets = append(r.result.Secrets, name)

@@ -18,7 +18,7 @@ import (
 // ChangeNetwork gives the network of a cluster the administrators and the zones of a spec. Former administrators keep their access unless
 // it closes. It returns the record, once that is known, and all resources.
 func ChangeNetwork(ctx workflow.Context, l *Runbook, spec cluster.Spec, closes bool) (*cluster.Record, []cloud.Resource, error) {
-	out, err := Call(ctx, &l.Caller, l.Short("plan the network"), ACloud.PlanNetworkChange,
+	out, err := Call(ctx, &l.Caller, l.Short("plan the network"), A.Cloud.PlanNetworkChange,
 		cloudact.PlanNetworkChangeInput{Ref: l.Ref(), Spec: spec, Close: closes})
 	if err != nil {
 		return nil, nil, err
@@ -71,7 +71,7 @@ func (a Administrators) input() talosact.AdminsInput {
 
 // Check reads whether the nodes admit the worker.
 func (a Administrators) Check(ctx workflow.Context) (talosact.Access, error) {
-	return Call(ctx, &a.Book.Caller, a.Book.Waiting("check the access to the nodes", a.Book.Timing().Running), ATalos.CheckAccess, a.input())
+	return Call(ctx, &a.Book.Caller, a.Book.Waiting("check the access to the nodes", a.Book.Timing().Running), A.Talos.CheckAccess, a.input())
 }
 
 // Admit opens the cloud's firewall and the load balancer, and then the nodes that refuse the worker. It reports whether the worker still
@@ -87,13 +87,13 @@ func (a Administrators) Admit(ctx workflow.Context) (lockedOut bool, err error) 
 func (a Administrators) AdmitOnNodes(ctx workflow.Context) (lockedOut bool, err error) {
 	opts := a.Book.Waiting("allow the new administrators on nodes", 3*a.Book.Timing().Running)
 	opts.WaitForCancellation = true // it removes its listener
-	out, err := Call(ctx, &a.Book.Caller, opts, ATalos.AdmitAdministrators, a.input())
+	out, err := Call(ctx, &a.Book.Caller, opts, A.Talos.AdmitAdministrators, a.input())
 	return out.LockedOut, err
 }
 
 // Record records some administrators for new machines, and returns the record.
 func (a Administrators) Record(ctx workflow.Context, all cluster.Admins) (cluster.Record, error) {
-	rec, err := Call(ctx, &a.Book.Caller, a.Book.Short("record the administrators"), ARecords.RecordAdministrators,
+	rec, err := Call(ctx, &a.Book.Caller, a.Book.Short("record the administrators"), A.Records.RecordAdministrators,
 		activities.RecordAdminsInput{Ref: a.Book.Ref(), Admins: all})
 	if err == nil {
 		a.Book.Spec = rec.Spec
@@ -119,7 +119,7 @@ func (a Administrators) CloseFormer(ctx workflow.Context) string {
 func (a Administrators) closeFormer(ctx workflow.Context) error {
 	l := a.Book
 	if err := Do(ctx, &l.Caller, l.Waiting("remove the previous administrators from nodes", l.Timing().Joined),
-		ATalos.ReplaceAdministrators, a.input()); err != nil {
+		A.Talos.ReplaceAdministrators, a.input()); err != nil {
 		return err
 	}
 	rec, err := a.Record(ctx, a.New)
@@ -129,7 +129,7 @@ func (a Administrators) closeFormer(ctx workflow.Context) error {
 	if _, _, err := ChangeNetwork(ctx, l, rec.Spec, true); err != nil {
 		return err
 	}
-	_, err = Call(ctx, &l.Caller, l.Short("record that the previous administrators have no access"), ARecords.SettleRecord,
+	_, err = Call(ctx, &l.Caller, l.Short("record that the previous administrators have no access"), A.Records.SettleRecord,
 		activities.SettleRecordInput{Ref: l.Ref(), Admins: rec.Former.Admins})
 	return err
 }

@@ -7,15 +7,11 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// ANotices names the activities that tell people about clusters.
-var ANotices *notify.Notices
 
 // operation is the subject of notices about the operation that changes a cluster. There is one at a time.
 const operation = "operation"
@@ -261,7 +257,7 @@ func Announce(ctx workflow.Context, u plan.NoticesUpdate) bool {
 		Summary: "publish notifications", StartToCloseTimeout: publishAttempt, ScheduleToCloseTimeout: publishTimeout,
 		RetryPolicy: &temporal.RetryPolicy{InitialInterval: time.Second, BackoffCoefficient: 2, MaximumInterval: republishAfter},
 	}
-	err := Do(ctx, &Caller{}, opts, ANotices.PublishNotices, u)
+	err := Do(ctx, &Caller{}, opts, A.Notices.PublishNotices, u)
 	if err != nil {
 		workflow.GetLogger(ctx).Warn("notifications could not be published", "cluster", u.Cluster, "subject", u.Subject, "error", MessageOf(err))
 	}

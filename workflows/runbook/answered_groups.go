@@ -51,7 +51,7 @@ func ReadAllGroups(ctx workflow.Context, d *Caller, rec cluster.Record) (Answere
 	var out AnsweredGroups
 	err := ForEach(ctx, "read group", maxParallelReads, rec.GroupWorkflows, func(ctx workflow.Context, id string) error {
 		name := GroupOf(id)
-		s, err := Call(ctx, d, d.Waiting("read group "+name, answerTimeout), AGroups.ReadGroup,
+		s, err := Call(ctx, d, d.Waiting("read group "+name, answerTimeout), A.Groups.ReadGroup,
 			temporalact.ReadGroupInput{Ref: rec.Ref, Group: name})
 		switch {
 		case ctx.Err() != nil:

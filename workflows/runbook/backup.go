@@ -16,11 +16,11 @@ import (
 // it is damaged, also when other control planes give it.
 func (d *Caller) BackUp(ctx workflow.Context, in backup.TakeBackupInput, patience time.Duration) (string, error) {
 	for {
-		taken, err := Call(ctx, d, d.Transferring("take a backup", patience), ABackups.TakeBackup, in)
+		taken, err := Call(ctx, d, d.Transferring("take a backup", patience), A.Backups.TakeBackup, in)
 		if err != nil {
 			return "", err
 		}
-		checked, err := Call(ctx, d, d.Transferring("verify the backup", patience), ABackups.CheckBackup,
+		checked, err := Call(ctx, d, d.Transferring("verify the backup", patience), A.Backups.CheckBackup,
 			backup.CheckBackupInput{Ref: in.Ref, Key: taken.Backup.Key})
 		if err != nil || !checked.Backup.Damaged() {
 			return taken.Backup.Key, err
@@ -45,7 +45,7 @@ type LastBackup struct {
 // Take backs the cluster up if it answers. It returns the key of the backup, or else why there is none.
 func (b LastBackup) Take(ctx workflow.Context, l *Runbook) (key, missing string, err error) {
 	d := &Caller{CloudContext: l.CloudContext} // a refused credential is a failure like others
-	answers, err := Call(ctx, d, d.Short("ask the control planes"), AKube.ProbeCluster,
+	answers, err := Call(ctx, d, d.Short("ask the control planes"), A.Kube.ProbeCluster,
 		kubeact.ProbeClusterInput{Ref: l.Ref(), Etcd: true, RetrySilent: !b.BeforeRestore})
 	if err == nil && !answers {
 		return "", "the cluster did not answer", nil

@@ -29,7 +29,7 @@ func batches[T any](all []T) (out [][]T) {
 func (d *Caller) ObserveNodes(ctx workflow.Context, opts workflow.ActivityOptions, in talosact.ObserveNodesInput) (talosact.ObserveNodesResult, error) {
 	var all talosact.ObserveNodesResult
 	for _, in.Nodes = range batches(in.Nodes) {
-		out, err := Call(ctx, d, opts, ATalos.ObserveNodes, in)
+		out, err := Call(ctx, d, opts, A.Talos.ObserveNodes, in)
 		if err != nil {
 			return talosact.ObserveNodesResult{}, err
 		}
@@ -43,12 +43,12 @@ func (d *Caller) CheckUpgrade(ctx workflow.Context, opts workflow.ActivityOption
 	nodes, drained := batches(controlPlanesFirst(in.Nodes)), batches(slices.Compact(slices.Sorted(slices.Values(in.Drained))))
 	calls := max(len(nodes), len(drained))
 	if calls == 1 {
-		return Call(ctx, d, opts, APreflight.CheckUpgrade, in)
+		return Call(ctx, d, opts, A.Preflight.CheckUpgrade, in)
 	}
 	var all preflight.CheckUpgradeResult
 	for i := range calls {
 		in.Nodes, in.Drained, in.OnlyNodes = batchAt(nodes, i), batchAt(drained, i), i > 0
-		out, err := Call(ctx, d, opts, APreflight.CheckUpgrade, in)
+		out, err := Call(ctx, d, opts, A.Preflight.CheckUpgrade, in)
 		if err != nil {
 			return preflight.CheckUpgradeResult{}, err
 		}

@@ -18,9 +18,11 @@ import (
 	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/manifestact"
+	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/activities/preflight"
 	"github.com/ichor-project/ichor/activities/roles"
 	"github.com/ichor-project/ichor/activities/rotate"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/temporalact"
@@ -33,31 +35,35 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// Nil pointers of the activity structs. Their method values name activities with types that the
-// compiler checks.
-var (
-	ARecords   *activities.Records
-	ACloud     *cloudact.Cloud
-	AWatch     *watch.Watch
-	ATalos     *talosact.Talos
-	AEtcd      *etcdact.Etcd
-	AKube      *kubeact.Kube
-	AVersions  *versionact.Versions
-	APreflight *preflight.Preflight
-	AGroups    *temporalact.Groups
-	ASweeps    *sweep.Sweeps
-	ALocks     *temporalact.Locks
-	ABackups   *backup.Backups
-	ARotations *rotate.Rotations
-	AManifests *manifestact.Manifests
-	AAddons    *addons.Addons
-	ARoles     *roles.Roles
-	ADrift     *drift.Drift
-	ASnapshots *backup.Snapshots
-	ARestores  *backup.Restores
-	AImports   *talosact.Imports
-	ADatastore *datastore.Datastore
-)
+// Activities are the instances that a worker runs.
+type Activities struct {
+	Records   *activities.Records
+	Cloud     *cloudact.Cloud
+	Watch     *watch.Watch
+	Talos     *talosact.Talos
+	Etcd      *etcdact.Etcd
+	Kube      *kubeact.Kube
+	Versions  *versionact.Versions
+	Preflight *preflight.Preflight
+	Groups    *temporalact.Groups
+	Sweeps    *sweep.Sweeps
+	Locks     *temporalact.Locks
+	Sources   *source.Sources
+	Notices   *notify.Notices
+	Backups   *backup.Backups
+	Rotations *rotate.Rotations
+	Manifests *manifestact.Manifests
+	Addons    *addons.Addons
+	Roles     *roles.Roles
+	Drift     *drift.Drift
+	Snapshots *backup.Snapshots
+	Restores  *backup.Restores
+	Imports   *talosact.Imports
+	Datastore *datastore.Datastore
+}
+
+// A has nil pointers. Their method values name activities with types that the compiler checks.
+var A Activities
 
 // Caller calls activities for a workflow. It holds the pinned timeouts, and waits for an operator
 // when credentials are refused.
@@ -126,7 +132,7 @@ func (d *Caller) refresh(ctx workflow.Context) {
 
 // OpenAccount opens the account of a cloud and pins its capabilities for all further calls.
 func (d *Caller) OpenAccount(ctx workflow.Context, c cluster.Cloud) error {
-	out, err := Call(ctx, d, d.Short("open the cloud account"), ACloud.OpenAccount, cloudact.OpenAccountInput{Cloud: c})
+	out, err := Call(ctx, d, d.Short("open the cloud account"), A.Cloud.OpenAccount, cloudact.OpenAccountInput{Cloud: c})
 	if err == nil {
 		d.CloudContext = api.CloudContext{Account: out.Account, Capabilities: out.Capabilities, Timing: out.Timing}
 	}

@@ -15,7 +15,7 @@ func ConnectRestored(ctx workflow.Context, l *Runbook, nodes []wire.UpgradeTarge
 		return nil
 	}
 	for _, t := range nodes {
-		err := DoDisruptive(ctx, l.Disruption(plan.ForRestore), l.Short("connect "+t.Node.Name+" to the database"), ADatastore.RestartKine,
+		err := DoDisruptive(ctx, l.Disruption(plan.ForRestore), l.Short("connect "+t.Node.Name+" to the database"), A.Datastore.RestartKine,
 			datastore.KineInput{Ref: l.Ref(), Node: t.Node})
 		if err != nil {
 			return err

@@ -32,7 +32,7 @@ func (c ControlPlanes) NotWorking(ctx workflow.Context) string {
 }
 
 func (c ControlPlanes) waitWorking(ctx workflow.Context, m api.MemberStatus, limit time.Duration) error {
-	return Do(ctx, &c.Caller, c.Waiting("control plane "+m.Name, limit), AKube.WaitGates,
+	return Do(ctx, &c.Caller, c.Waiting("control plane "+m.Name, limit), A.Kube.WaitGates,
 		kubeact.GatesInput{Ref: c.Ref(), Node: m.Name, Target: TargetOf(m)})
 }
 
@@ -40,7 +40,7 @@ func (c ControlPlanes) waitWorking(ctx workflow.Context, m api.MemberStatus, lim
 // Errors: NotYet if the others do not keep their leases.
 func (x *Disruption) HandOverLeases(ctx workflow.Context, in kubeact.HandOverInput) error {
 	opts := x.caller.Waiting("hand over the leases of "+in.Leaving, x.caller.Timing().Joined)
-	out, err := CallDisruptive(ctx, x, opts, AKube.HandOverLeases, in)
+	out, err := CallDisruptive(ctx, x, opts, A.Kube.HandOverLeases, in)
 	if err == nil && out.Failure != "" {
 		err = Fail(fault.NotYet, "%s", out.Failure)
 	}

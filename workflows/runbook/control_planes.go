@@ -80,7 +80,7 @@ func (c ControlPlanes) DeleteNodeObject(ctx workflow.Context, old cluster.NodeAd
 	if m, ok := c.FindMember(old.Name); ok && m.ID != old.MachineID && !m.Leaving() {
 		return nil
 	}
-	return Do(ctx, &c.Caller, c.Short("delete the Node object "+old.Name), AKube.DeleteNode, kubeact.DeleteNodeInput{Ref: c.Ref(), Name: old.Name})
+	return Do(ctx, &c.Caller, c.Short("delete the Node object "+old.Name), A.Kube.DeleteNode, kubeact.DeleteNodeInput{Ref: c.Ref(), Name: old.Name})
 }
 
 // awaitReport waits for reports of the group, and requests one after a long time without any.
@@ -135,7 +135,7 @@ func SyncMembers(ctx workflow.Context, d *Caller, in cloudact.SyncEndpointInput,
 	if healthy {
 		in.HealthyBy, limit = workflow.Now(ctx).Add(min(limit, healthyWithin)), limit+min(limit, healthyWithin)
 	}
-	return Call(ctx, d, d.Waiting("sync endpoint members", limit), ACloud.SyncEndpoint, in)
+	return Call(ctx, d, d.Waiting("sync endpoint members", limit), A.Cloud.SyncEndpoint, in)
 }
 
 // healthyWithin is a guess at how long a load balancer needs to register and check a member.
@@ -151,7 +151,7 @@ func (c ControlPlanes) Record(ctx workflow.Context) (cluster.Record, error) {
 	if len(addresses) == 0 {
 		return cluster.Record{}, Fail(fault.Internal, "no control plane has an address")
 	}
-	return Call(ctx, &c.Caller, c.Short("record the control planes"), ARecords.UpdateRecord,
+	return Call(ctx, &c.Caller, c.Short("record the control planes"), A.Records.UpdateRecord,
 		activities.RecordChange{Ref: c.Ref(), ControlPlanes: addresses})
 }
 
@@ -161,7 +161,7 @@ func (c ControlPlanes) WaitVoters(ctx workflow.Context, stable time.Duration) (e
 		return etcdact.EtcdGateResult{}, err
 	}
 	nodes := c.Targets()
-	return Call(ctx, &c.Caller, c.Waiting("etcd voters", VotersTimeout(c.Timing().Bootstrap, len(nodes))+ForStable(stable)), AEtcd.WaitEtcdGate,
+	return Call(ctx, &c.Caller, c.Waiting("etcd voters", VotersTimeout(c.Timing().Bootstrap, len(nodes))+ForStable(stable)), A.Etcd.WaitEtcdGate,
 		etcdact.EtcdGateInput{Ref: c.Ref(), Nodes: nodes, Stable: stable})
 }
 
@@ -180,7 +180,7 @@ func (c ControlPlanes) RemoveFromEtcd(ctx workflow.Context, x *Disruption, summa
 		err = rest.syncEndpoint(ctx, c.NeedsHealthy)
 	}
 	if err == nil {
-		err = DoDisruptive(ctx, x, c.Waiting(summary, c.Timing().Bootstrap), AEtcd.RemoveEtcdMember, in)
+		err = DoDisruptive(ctx, x, c.Waiting(summary, c.Timing().Bootstrap), A.Etcd.RemoveEtcdMember, in)
 	}
 	if withdraws && (KindOf(err) == fault.Unsafe || x.interrupted) {
 		if err := c.SyncEndpoint(ctx); err != nil {

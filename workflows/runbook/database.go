@@ -11,5 +11,5 @@ func RequireDatabase(ctx workflow.Context, l *Runbook) error {
 	if !l.Spec.HasDatabase() {
 		return nil
 	}
-	return Do(ctx, &l.Caller, l.Short("check the database"), ADatastore.RequireDatabase, datastore.RequireDatabaseInput{Ref: l.Ref()})
+	return Do(ctx, &l.Caller, l.Short("check the database"), A.Datastore.RequireDatabase, datastore.RequireDatabaseInput{Ref: l.Ref()})
 }

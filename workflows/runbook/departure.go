@@ -25,7 +25,7 @@ func (d *Caller) Departed(ctx workflow.Context, ref cluster.Ref, nodes []wire.Up
 	opts.RetryPolicy.MaximumAttempts, opts.WaitForCancellation = departureAttempts, false
 	var all watch.FindDepartedResult
 	for _, some := range batches(nodes) {
-		out, err := Call(ctx, own, opts, AWatch.FindDeparted, watch.FindDepartedInput{Ref: ref, Nodes: some})
+		out, err := Call(ctx, own, opts, A.Watch.FindDeparted, watch.FindDepartedInput{Ref: ref, Nodes: some})
 		if err != nil && ctx.Err() == nil {
 			workflow.GetLogger(ctx).Warn("it is not known whether nodes have left", "cluster", ref.Name, "error", MessageOf(err))
 		}

@@ -42,11 +42,11 @@ func (l *trace) do(ctx workflow.Context, x *Disruption, step string) (err error)
 		}
 		return nil
 	case "cordon":
-		_, err = CallDisruptive(ctx, x, opts, AKube.CordonNode, kubeact.CordonNodeInput{Name: "a", Volumes: check})
+		_, err = CallDisruptive(ctx, x, opts, A.Kube.CordonNode, kubeact.CordonNodeInput{Name: "a", Volumes: check})
 	case "unchecked":
-		_, err = CallDisruptive(ctx, x, opts, AKube.CordonNode, kubeact.CordonNodeInput{Name: "a"})
+		_, err = CallDisruptive(ctx, x, opts, A.Kube.CordonNode, kubeact.CordonNodeInput{Name: "a"})
 	case "drain":
-		_, err = CallDisruptive(ctx, x, opts, AKube.DrainNode, kubeact.DrainNodeInput{Name: "a", Volumes: check})
+		_, err = CallDisruptive(ctx, x, opts, A.Kube.DrainNode, kubeact.DrainNodeInput{Name: "a", Volumes: check})
 	case "delete":
 		err = x.AdmitDeletion(ctx)
 	}

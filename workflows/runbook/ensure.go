@@ -141,14 +141,14 @@ func ResourceTry(d *Caller, c cluster.Cloud, req cloud.EnsureResourceRequest) Fi
 		if create {
 			opts = d.Once("create " + req.Step.Title)
 		}
-		out, err := Call(ctx, d, opts, ACloud.EnsureResource, cloudact.EnsureResourceInput{Cloud: c, EnsureResourceRequest: req})
+		out, err := Call(ctx, d, opts, A.Cloud.EnsureResource, cloudact.EnsureResourceInput{Cloud: c, EnsureResourceRequest: req})
 		return out.Resource, err
 	}
 }
 
 // WaitMachineAPI waits until Talos answers on a node.
 func (l *Runbook) WaitMachineAPI(ctx workflow.Context, t wire.UpgradeTarget) error {
-	_, err := Call(ctx, &l.Caller, l.Waiting("machine API of "+t.Node.Name, l.Timing().Joined), ATalos.WaitMachineAPI,
+	_, err := Call(ctx, &l.Caller, l.Waiting("machine API of "+t.Node.Name, l.Timing().Joined), A.Talos.WaitMachineAPI,
 		activities.WaitMachineAPIInput{Ref: l.Ref(), Group: t.Group, Role: t.Role, Node: t.Node})
 	return err
 }
@@ -162,7 +162,7 @@ func EnsureResource(ctx workflow.Context, d *Caller, c cluster.Cloud, req cloud.
 	if r.Ready {
 		return *r, nil
 	}
-	return Call(ctx, d, d.Waiting("wait for "+req.Step.Title, d.Timing().Running), ACloud.WaitResource,
+	return Call(ctx, d, d.Waiting("wait for "+req.Step.Title, d.Timing().Running), A.Cloud.WaitResource,
 		cloudact.WaitResourceInput{Cloud: c, Resource: *r})
 }
 
@@ -173,6 +173,6 @@ func RemoveResource(ctx workflow.Context, d *Caller, c cluster.Cloud, req cloud.
 	if err != nil || r == nil {
 		return err
 	}
-	return Do(ctx, d, d.Waiting("delete "+req.Step.Title, d.Timing().Delete), ACloud.DeleteResource,
+	return Do(ctx, d, d.Waiting("delete "+req.Step.Title, d.Timing().Delete), A.Cloud.DeleteResource,
 		cloudact.DeleteResourceInput{Cloud: c, Resource: *r})
 }

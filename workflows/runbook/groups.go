@@ -185,7 +185,7 @@ func TargetOf(m api.MemberStatus) wire.UpgradeTarget {
 
 // Owned lists all resources with the cluster's tags.
 func (l *Runbook) Owned(ctx workflow.Context) (activities.ListOwnedResult, error) {
-	return Call(ctx, &l.Caller, l.Short("list what the cluster owns"), ACloud.ListOwned, cloudact.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})
+	return Call(ctx, &l.Caller, l.Short("list what the cluster owns"), A.Cloud.ListOwned, cloudact.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})
 }
 
 // DeleteMachines deletes machines of the cluster at the same time. With request it returns when the cloud
@@ -198,7 +198,7 @@ func (l *Runbook) DeleteMachines(ctx workflow.Context, x *Disruption, machines [
 	for _, m := range machines {
 		in.Machines = append(in.Machines, m.Ref)
 	}
-	return DoDisruptive(ctx, x, l.Waiting(fmt.Sprintf("delete %d machines", len(machines)), l.Timing().Delete), ACloud.DeleteMachines, in)
+	return DoDisruptive(ctx, x, l.Waiting(fmt.Sprintf("delete %d machines", len(machines)), l.Timing().Delete), A.Cloud.DeleteMachines, in)
 }
 
 // HasGroup reports whether a spec has a node group of this name.

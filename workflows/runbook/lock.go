@@ -20,7 +20,7 @@ func CheckID(ctx workflow.Context, want, kind string) error {
 	d := &Caller{}
 	opts := d.Short("find who holds " + want)
 	opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 2}
-	holder, err := Call(ctx, d, opts, ALocks.FindHolder, temporalact.FindHolderInput{WorkflowID: want})
+	holder, err := Call(ctx, d, opts, A.Locks.FindHolder, temporalact.FindHolderInput{WorkflowID: want})
 	held := "Nothing was changed."
 	if err == nil && holder.RunID != "" {
 		held = "Nothing was changed; run " + holder.RunID + " (" + holder.Type + ") holds that lock."

@@ -55,12 +55,12 @@ func (l *Runbook) StartMissingGroups(ctx workflow.Context, rec cluster.Record, g
 			return err
 		}
 	}
-	return Do(ctx, &l.Caller, l.Short("schedule sweeps for orphaned machines"), ASweeps.EnsureSweep, sweep.EnsureSweepInput{Ref: l.Ref()})
+	return Do(ctx, &l.Caller, l.Short("schedule sweeps for orphaned machines"), A.Sweeps.EnsureSweep, sweep.EnsureSweepInput{Ref: l.Ref()})
 }
 
 // ExistingGroups returns the inputs of a cluster's groups, with the networks that the cloud has. The cloud account is open.
 func ExistingGroups(ctx workflow.Context, d *Caller, ref cluster.Ref, spec cluster.Spec, pinned cluster.Pinned) ([]api.GroupInput, error) {
-	owned, err := Call(ctx, d, d.Short("list what the cluster owns"), ACloud.ListOwned,
+	owned, err := Call(ctx, d, d.Short("list what the cluster owns"), A.Cloud.ListOwned,
 		cloudact.ListOwnedInput{Cloud: spec.Cloud, Owner: cloud.Owner{Cluster: ref}})
 	if err != nil {
 		return nil, err

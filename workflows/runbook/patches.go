@@ -24,7 +24,7 @@ func (p Patches) Check(ctx workflow.Context) error {
 	if p.New == nil {
 		return nil
 	}
-	_, err := Call(ctx, &p.Book.Caller, p.Book.Short("check the patches"), AVersions.RecordPatches,
+	_, err := Call(ctx, &p.Book.Caller, p.Book.Short("check the patches"), A.Versions.RecordPatches,
 		versionact.RecordPatchesInput{Ref: p.Book.Ref(), Patches: *p.New, DryRun: true})
 	return err
 }
@@ -35,7 +35,7 @@ func (p Patches) Record(ctx workflow.Context, rec *cluster.Record) error {
 		return nil
 	}
 	l := p.Book
-	out, err := Call(ctx, &l.Caller, l.Short("record the patches"), AVersions.RecordPatches, versionact.RecordPatchesInput{Ref: l.Ref(), Patches: *p.New})
+	out, err := Call(ctx, &l.Caller, l.Short("record the patches"), A.Versions.RecordPatches, versionact.RecordPatchesInput{Ref: l.Ref(), Patches: *p.New})
 	if err == nil {
 		*rec, l.Spec = out, out.Spec
 	}
@@ -58,17 +58,17 @@ func (p Patches) Apply(ctx workflow.Context, nodes []wire.UpgradeTarget) error {
 func (p Patches) applyTo(ctx workflow.Context, t wire.UpgradeTarget) error {
 	l, name := p.Book, t.Node.Name
 	work := activities.NodeWorkInput{Ref: l.Ref(), Target: t, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID}
-	out, err := CallDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("configure "+name, l.Timing().Joined), ATalos.ApplyMachineConfig,
+	out, err := CallDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("configure "+name, l.Timing().Joined), A.Talos.ApplyMachineConfig,
 		talosact.ApplyConfigInput{NodeWorkInput: work})
 	if err != nil || !out.Staged {
 		return err
 	}
-	err = DoDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("reboot "+name, RebootTimeout), ATalos.RebootNode,
+	err = DoDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("reboot "+name, RebootTimeout), A.Talos.RebootNode,
 		talosact.RebootInput{NodeWorkInput: work, BootID: out.BootID})
 	if err != nil {
 		return err
 	}
-	_, err = Call(ctx, &l.Caller, l.Waiting("wait for "+name, l.Timing().Joined), ATalos.WaitBooted,
+	_, err = Call(ctx, &l.Caller, l.Waiting("wait for "+name, l.Timing().Joined), A.Talos.WaitBooted,
 		talosact.WaitBootedInput{NodeWorkInput: work, BootID: out.BootID, Unready: true})
 	return err
 }

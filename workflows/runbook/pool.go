@@ -9,7 +9,7 @@ import (
 
 // RecordPool gives a cluster another pool without a change, which would need its etcd. It returns the record.
 func RecordPool(ctx workflow.Context, l *Runbook, pool cluster.Source) (cluster.Record, error) {
-	rec, err := Call(ctx, &l.Caller, l.Short("record the pool"), ARecords.UpdateRecord, activities.RecordChange{Ref: l.Ref(), Pool: pool})
+	rec, err := Call(ctx, &l.Caller, l.Short("record the pool"), A.Records.UpdateRecord, activities.RecordChange{Ref: l.Ref(), Pool: pool})
 	if err == nil {
 		l.Spec = rec.Spec
 	}

@@ -17,7 +17,7 @@ const maxParallelReads = 10
 func (l *Runbook) readGroups(ctx workflow.Context, ids []string) error {
 	return ForEach(ctx, "read group", maxParallelReads, ids, func(ctx workflow.Context, id string) error {
 		name := GroupOf(id)
-		s, err := Call(ctx, &l.Caller, l.Short("read group "+name), AGroups.ReadGroup, temporalact.ReadGroupInput{Ref: l.Ref(), Group: name})
+		s, err := Call(ctx, &l.Caller, l.Short("read group "+name), A.Groups.ReadGroup, temporalact.ReadGroupInput{Ref: l.Ref(), Group: name})
 		if KindOf(err) == fault.NotFound {
 			return groupLost(name)
 		}

@@ -20,7 +20,7 @@ const (
 // only when it starts, and Kubernetes does not know their pods either. One that may not have got the command is noted.
 func (l *Runbook) RebootToJoin(ctx workflow.Context, nodes []talosact.RebootInput) error {
 	return ForEach(ctx, "reboot", maxRebooting, nodes, func(ctx workflow.Context, in talosact.RebootInput) error {
-		err := DoDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("reboot "+in.Target.Node.Name, RebootTimeout), ATalos.RebootNode, in)
+		err := DoDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("reboot "+in.Target.Node.Name, RebootTimeout), A.Talos.RebootNode, in)
 		if err != nil && ctx.Err() == nil {
 			l.Note(ctx, "cannot determine whether %s is rebooting, which it must do to join: %s", in.Target.Node.Name, MessageOf(err))
 			return nil

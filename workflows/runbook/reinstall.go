@@ -11,7 +11,7 @@ import (
 
 // PrepareReplacement finds out where the next machine of a node on a pool comes from.
 func PrepareReplacement(ctx workflow.Context, c *Caller, ref cluster.Ref, group string, node cluster.NodeAddress) (cloudact.ReplacementSource, error) {
-	return Call(ctx, c, c.Short("find a machine for "+node.Name), ACloud.PrepareReplacement,
+	return Call(ctx, c, c.Short("find a machine for "+node.Name), A.Cloud.PrepareReplacement,
 		cloudact.PrepareReplacementInput{Ref: ref, Group: group, Machine: node.MachineID})
 }
 

@@ -21,10 +21,10 @@ const closeAttempts = 3
 func CloseReplica(ctx workflow.Context, l *Runbook, reason plan.DisruptionReason, in backup.GenerationInput) (cluster.ReplicaState, error) {
 	opts := l.Transferring(StepCloseReplica, l.Timing().Image)
 	opts.RetryPolicy.MaximumAttempts = closeAttempts
-	return CallDisruptive(ctx, l.Disruption(reason), opts, ARestores.CloseReplica, in)
+	return CallDisruptive(ctx, l.Disruption(reason), opts, A.Restores.CloseReplica, in)
 }
 
 // FillReplica makes the generation after a closed one, and returns the record.
 func FillReplica(ctx workflow.Context, l *Runbook, in backup.GenerationInput) (cluster.Record, error) {
-	return Call(ctx, &l.Caller, l.Transferring(StepFillReplica, l.Timing().Image), ARestores.FillReplica, in)
+	return Call(ctx, &l.Caller, l.Transferring(StepFillReplica, l.Timing().Image), A.Restores.FillReplica, in)
 }

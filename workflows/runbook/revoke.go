@@ -22,7 +22,7 @@ func (l *Runbook) RedoRotations(ctx workflow.Context, revoked cluster.Revoked) s
 
 // renewTokens asks the cluster itself, since the record does not say whether the service account key was rotated.
 func renewTokens(ctx workflow.Context, l *Runbook) string {
-	renewed, err := Call(ctx, &l.Caller, l.Waiting("renew tokens of service accounts", revokeWithin), ARotations.RenewRestoredTokens,
+	renewed, err := Call(ctx, &l.Caller, l.Waiting("renew tokens of service accounts", revokeWithin), A.Rotations.RenewRestoredTokens,
 		rotate.RevokeAgainInput{Ref: l.Ref()})
 	switch {
 	case err != nil:
@@ -39,7 +39,7 @@ func revokeAgain(ctx workflow.Context, l *Runbook, revoked cluster.Revoked) stri
 	if revoked.IsZero() {
 		return ""
 	}
-	err := Do(ctx, &l.Caller, l.Waiting("revoke previous secrets", revokeWithin), ARotations.RevokeAgain, rotate.RevokeAgainInput{Ref: l.Ref()})
+	err := Do(ctx, &l.Caller, l.Waiting("revoke previous secrets", revokeWithin), A.Rotations.RevokeAgain, rotate.RevokeAgainInput{Ref: l.Ref()})
 	if err == nil {
 		return ""
 	}

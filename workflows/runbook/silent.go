@@ -90,7 +90,7 @@ func (c ControlPlanes) ReplaceSilent(ctx workflow.Context, m api.MemberStatus, h
 			return m, err
 		}
 	}
-	out, err := CallDisruptive(ctx, x, c.Short("replace: "+SilentText(m)), AGroups.ReplaceMember, temporalact.ReplaceInput{
+	out, err := CallDisruptive(ctx, x, c.Short("replace: "+SilentText(m)), A.Groups.ReplaceMember, temporalact.ReplaceInput{
 		Ref: c.Ref(), Group: cluster.ControlPlaneGroup, Machine: m.ID, OutOfEtcd: true,
 		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID + "-silent-" + m.ID,
 	})
@@ -130,7 +130,7 @@ func (c ControlPlanes) keepOutOfEtcd(ctx workflow.Context, x *Disruption, m api.
 func (c ControlPlanes) keepRefusedOutOfEtcd(ctx workflow.Context) error {
 	for _, m := range c.Members() {
 		for _, name := range strings.Fields(m.InsteadOf) {
-			err := DoDisruptive(ctx, c.Disruption(plan.ForFailure), c.Waiting("keep "+name+" out of etcd", c.Timing().Bootstrap), AEtcd.RemoveEtcdMember,
+			err := DoDisruptive(ctx, c.Disruption(plan.ForFailure), c.Waiting("keep "+name+" out of etcd", c.Timing().Bootstrap), A.Etcd.RemoveEtcdMember,
 				etcdact.RemoveEtcdMemberInput{Ref: c.Ref(), Nodes: c.Targets(), Name: name, New: true})
 			if err != nil {
 				return err

@@ -165,7 +165,7 @@ func (s *Survivors) configure(ctx workflow.Context, work activities.NodeWorkInpu
 	d := Departure{Caller: &r.Caller, Ref: r.Ref(), Nodes: []wire.UpgradeTarget{work.Target}, Patience: survivorPause}
 	d.OnlyGone = func() bool { return true } // a removal is taken back when it finds that the node is protected
 	left, err = d.Watch(ctx, func(ctx workflow.Context) error {
-		out, err := CallDisruptive(ctx, r.Disruption(plan.ForRestore), r.Waiting("configure "+node.Name, r.Timing().Running), ATalos.ApplyMachineConfig,
+		out, err := CallDisruptive(ctx, r.Disruption(plan.ForRestore), r.Waiting("configure "+node.Name, r.Timing().Running), A.Talos.ApplyMachineConfig,
 			talosact.ApplyConfigInput{NodeWorkInput: work, KeepVersions: true})
 		staged = out.Staged
 		return err

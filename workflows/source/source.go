@@ -17,9 +17,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// aSources names activities; see runbook.ARecords.
-var aSources *source.Sources
-
 const (
 	// readTimeout limits the time for a repository, with all attempts.
 	readTimeout = 10 * time.Minute
@@ -40,7 +37,7 @@ func FollowSource(ctx workflow.Context, in api.FollowSourceInput) (api.FollowSou
 			api.TypeFollowSource, want, got)
 	}
 	d := &runbook.Caller{}
-	found, err := runbook.Call(ctx, d, d.Waiting("read the branch", readTimeout), aSources.ReadSource, source.SourceInput{Source: in.Source})
+	found, err := runbook.Call(ctx, d, d.Waiting("read the branch", readTimeout), runbook.A.Sources.ReadSource, source.SourceInput{Source: in.Source})
 	if err != nil {
 		return out, err
 	}
@@ -57,12 +54,12 @@ func FollowSource(ctx workflow.Context, in api.FollowSourceInput) (api.FollowSou
 	opts.RetryPolicy.MaximumAttempts = reportAttempts
 	for len(changed) > reportBatch {
 		batch := source.ReportSourceInput{Source: in.Source, Clusters: changed[:reportBatch]}
-		if err := runbook.Do(ctx, d, opts, aSources.ReportSource, batch); err != nil {
+		if err := runbook.Do(ctx, d, opts, runbook.A.Sources.ReportSource, batch); err != nil {
 			return out, err
 		}
 		changed = changed[reportBatch:]
 	}
-	return out, runbook.Do(ctx, d, opts, aSources.ReportSource, source.ReportSourceInput{Source: in.Source, Clusters: changed})
+	return out, runbook.Do(ctx, d, opts, runbook.A.Sources.ReportSource, source.ReportSourceInput{Source: in.Source, Clusters: changed})
 }
 
 // followAll follows all clusters at the same time, and returns those that it could read.
@@ -98,7 +95,7 @@ const followTimeout = 2 * time.Minute
 func follow(ctx workflow.Context, d *runbook.Caller, from, name string) (gitops.FollowedCluster, error) {
 	opts := d.Short("compare cluster " + name)
 	opts.ScheduleToCloseTimeout = followTimeout
-	out, err := runbook.Call(ctx, d, opts, aSources.FollowCluster, source.FollowClusterInput{Source: from, Cluster: name})
+	out, err := runbook.Call(ctx, d, opts, runbook.A.Sources.FollowCluster, source.FollowClusterInput{Source: from, Cluster: name})
 	if err == nil && out.CheckDrift {
 		out.Cluster.Drift.Run, err = checkDrift(ctx, name)
 	}

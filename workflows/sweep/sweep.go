@@ -40,7 +40,7 @@ func SweepOrphans(ctx workflow.Context, in api.SweepInput) (api.SweepResult, err
 	for _, id := range workflow.DeterministicKeys(before.Since) {
 		since[id] = now.Sub(before.Since[id])
 	}
-	found, err := runbook.Call(ctx, d, d.Short("find machines without a node group"), runbook.ASweeps.FindOrphans,
+	found, err := runbook.Call(ctx, d, d.Short("find machines without a node group"), runbook.A.Sweeps.FindOrphans,
 		sweep.FindOrphansInput{Ref: in.Cluster, Age: in.Settings.Age, Suspects: before.Unclaimed, Since: since})
 	if err != nil {
 		return api.SweepResult{}, err
@@ -69,13 +69,13 @@ func SweepOrphans(ctx workflow.Context, in api.SweepInput) (api.SweepResult, err
 	if found.Mode != wire.SweepDelete || len(found.Orphans) == 0 {
 		return out, nil
 	}
-	rec, err := runbook.Call(ctx, d, d.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: in.Cluster.Name})
+	rec, err := runbook.Call(ctx, d, d.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: in.Cluster.Name})
 	if err != nil {
 		return out, err
 	}
 	for _, m := range found.Orphans {
 		err := runbook.DoDisruptive(ctx, d.Disruption(plan.ForOrphan), d.Waiting("delete orphaned machine "+m.Name, d.Timing().Delete),
-			runbook.ACloud.DeleteMachine,
+			runbook.A.Cloud.DeleteMachine,
 			cloudact.DeleteMachineInput{Cloud: rec.Spec.Cloud, Ref: m.Ref})
 		if err != nil {
 			return out, err

@@ -195,7 +195,7 @@ func (c *Cluster) Uncommitted() bool {
 // UpdateRecord changes the record and reads it again.
 func (c *Cluster) UpdateRecord(ctx workflow.Context, summary string, change activities.RecordChange) error {
 	change.Ref = c.Book.Ref()
-	rec, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Short(summary), runbook.ARecords.UpdateRecord, change)
+	rec, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Short(summary), runbook.A.Records.UpdateRecord, change)
 	if err == nil {
 		c.Resolved.Record = rec
 	}
@@ -205,7 +205,7 @@ func (c *Cluster) UpdateRecord(ctx workflow.Context, summary string, change acti
 // UpdateSettledRecord removes finished entries from the record.
 func (c *Cluster) UpdateSettledRecord(ctx workflow.Context, in activities.SettleRecordInput) error {
 	in.Ref = c.Book.Ref()
-	rec, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Short("update the record"), runbook.ARecords.SettleRecord, in)
+	rec, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Short("update the record"), runbook.A.Records.SettleRecord, in)
 	if err == nil {
 		c.Resolved.Record = rec
 	}

@@ -71,13 +71,13 @@ func (h *Holds) currentPause() cluster.Pause {
 func (h *Holds) save(ctx workflow.Context) error {
 	d, ref := &runbook.Caller{CloudContext: h.book.CloudContext}, h.book.Ref()
 	if ref.UID == "" { // the run has not read the record yet
-		rec, err := runbook.Call(ctx, d, d.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: ref.Name})
+		rec, err := runbook.Call(ctx, d, d.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: ref.Name})
 		if err != nil {
 			return err
 		}
 		ref = rec.Ref
 	}
-	_, err := runbook.Call(ctx, d, d.Short("record the pause and the soak"), runbook.ARecords.UpdateRecord,
+	_, err := runbook.Call(ctx, d, d.Short("record the pause and the soak"), runbook.A.Records.UpdateRecord,
 		activities.RecordChange{Ref: ref, Pause: h.pause, Soak: h.soak})
 	return err
 }

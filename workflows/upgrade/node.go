@@ -109,7 +109,7 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 		{fmt.Sprintf("%s %s", n.in.Work, version), func(ctx workflow.Context) error {
 			return n.await(ctx, string(n.in.Work), func(ctx workflow.Context) error {
 				return runbook.Do(ctx, &n.Caller, n.Waiting(fmt.Sprintf("%s %s on %s", n.in.Work, version, n.name()), n.Timing().Joined),
-					runbook.AKube.WaitComponent,
+					runbook.A.Kube.WaitComponent,
 					kubeact.WaitComponentInput{NodeWorkInput: n.work(), Component: string(n.in.Work), Version: version})
 			})
 		}},
@@ -210,7 +210,7 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 				return err
 			}
 		}
-		out, err := runbook.CallDisruptive(ctx, n.disruption(), n.Short("replace "+n.name()), runbook.AGroups.ReplaceMember, in)
+		out, err := runbook.CallDisruptive(ctx, n.disruption(), n.Short("replace "+n.name()), runbook.A.Groups.ReplaceMember, in)
 		if in.InPlace = out.InPlace; in.InPlace {
 			in.By = out.By // the next node must not follow one that has not come back
 		}
@@ -232,7 +232,7 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 			n.inDrain = true // a new machine that does not join fails before the limit
 			defer func() { n.inDrain = false }()
 			return n.withRetries(ctx, "replacement", func(ctx workflow.Context) error {
-				return runbook.Do(ctx, &n.Caller, n.Waiting("replacement of "+n.name(), limit), runbook.AGroups.WaitReplaced, in)
+				return runbook.Do(ctx, &n.Caller, n.Waiting("replacement of "+n.name(), limit), runbook.A.Groups.WaitReplaced, in)
 			})
 		}},
 		{"health gates", n.healthGates},

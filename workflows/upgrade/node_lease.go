@@ -66,7 +66,7 @@ func (n *leasedNode) askLease(ctx workflow.Context, summary, attempt string, in 
 	self := workflow.GetInfo(ctx).WorkflowExecution
 	in.Ref, in.Group, in.Machine = n.in.Ref, n.in.Target.Group, n.in.Target.Node.MachineID
 	in.Holder, in.RequestID = self.ID, self.RunID+"-"+attempt
-	_, err := runbook.Call(ctx, &n.Caller, n.Short(summary), runbook.AGroups.LeaseMember, in)
+	_, err := runbook.Call(ctx, &n.Caller, n.Short(summary), runbook.A.Groups.LeaseMember, in)
 	return err
 }
 
@@ -140,7 +140,7 @@ func (n *nodeUpgrade) release(ctx workflow.Context) {
 	defer cancel()
 	if n.cordoned {
 		err := n.WithGrace(detached, func(ctx workflow.Context) error {
-			return runbook.Do(ctx, &n.Caller, n.Waiting("uncordon "+n.name(), n.Timing().Bootstrap), runbook.AKube.ReleaseNode, n.work())
+			return runbook.Do(ctx, &n.Caller, n.Waiting("uncordon "+n.name(), n.Timing().Bootstrap), runbook.A.Kube.ReleaseNode, n.work())
 		})
 		if err != nil {
 			n.note += "; it is still cordoned: " + runbook.MessageOf(err)

@@ -71,7 +71,7 @@ func (r *nodeRollback) prepare(ctx workflow.Context) error {
 // check refuses a slot whose Talos cannot read the node's config, and finds out which checks cannot hold.
 func (r *nodeRollback) check(ctx workflow.Context) error {
 	return r.step(ctx, "the other slot can read its config", func(ctx workflow.Context) (err error) {
-		r.found, err = runbook.Call(ctx, &r.Caller, r.Waiting("check the rollback of "+r.name(), r.Timing().Joined), runbook.ATalos.CheckRollback,
+		r.found, err = runbook.Call(ctx, &r.Caller, r.Waiting("check the rollback of "+r.name(), r.Timing().Joined), runbook.A.Talos.CheckRollback,
 			talosact.CheckRollbackInput{NodeWorkInput: r.work(), Other: r.in.OtherSlot, ControlPlanes: r.in.ControlPlanes})
 		r.in.OtherSlot = r.found.Other
 		r.in.Relaxed = api.RelaxedChecks{Broken: r.found.Broken, Undrained: r.found.Undrained != "", More: len(r.found.Others) > 0}

@@ -40,7 +40,7 @@ func (n *nodeSteps) observe(ctx workflow.Context) error {
 	n.returnsLease = true
 	defer func() { n.returnsLease = false }()
 	return n.withRetries(ctx, "machine API", func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &n.Caller, n.Waiting("read the versions of "+n.name(), n.Timing().Joined), runbook.ATalos.ObserveNodes,
+		out, err := runbook.Call(ctx, &n.Caller, n.Waiting("read the versions of "+n.name(), n.Timing().Joined), runbook.A.Talos.ObserveNodes,
 			talosact.ObserveNodesInput{Ref: n.in.Ref, Nodes: []wire.UpgradeTarget{n.in.Target}, Stage: &n.in.Stage, Pods: true})
 		if err != nil {
 			return err
@@ -83,7 +83,7 @@ func (n *nodeSteps) etcdGate(ctx workflow.Context, leaving string, stable time.D
 	}
 	limit := n.Timing().Bootstrap + runbook.ForStable(stable)
 	return n.withRetries(ctx, "etcd", func(ctx workflow.Context) error {
-		_, err := runbook.Call(ctx, &n.Caller, n.Waiting("etcd gate", limit), runbook.AEtcd.WaitEtcdGate, etcdact.EtcdGateInput{
+		_, err := runbook.Call(ctx, &n.Caller, n.Waiting("etcd gate", limit), runbook.A.Etcd.WaitEtcdGate, etcdact.EtcdGateInput{
 			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: leaving, Single: n.in.Strategy.SingleControlPlane || n.keepsAPI, Stable: stable,
 			RollsBack: n.in.Work == api.WorkRollback && leaving != "", Other: n.in.OtherSlot, Broken: n.in.Relaxed.Broken && leaving != "",
 		})
@@ -106,7 +106,7 @@ func (n *nodeSteps) moveLeadership(ctx workflow.Context) error {
 	if !n.controlPlane() || len(n.in.ControlPlanes) < 2 {
 		return nil
 	}
-	return runbook.Do(ctx, &n.Caller, n.Waiting("move etcd leadership", n.Timing().Bootstrap), runbook.AEtcd.ForfeitLeadership,
+	return runbook.Do(ctx, &n.Caller, n.Waiting("move etcd leadership", n.Timing().Bootstrap), runbook.A.Etcd.ForfeitLeadership,
 		etcdact.EtcdGateInput{
 			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: n.name(), Single: n.in.Strategy.SingleControlPlane, Broken: n.in.Relaxed.Broken,
 		})
@@ -127,7 +127,7 @@ func (n *nodeSteps) handOver(ctx workflow.Context) error {
 
 func (n *nodeSteps) cordon(ctx workflow.Context, cordon bool) error {
 	err := runbook.DoDisruptive(ctx, n.disruption(), n.Short("hold "+n.name()),
-		runbook.AKube.HoldNode, kubeact.HoldNodeInput{NodeWorkInput: n.work(), Cordon: cordon})
+		runbook.A.Kube.HoldNode, kubeact.HoldNodeInput{NodeWorkInput: n.work(), Cordon: cordon})
 	n.cordoned = n.cordoned || err == nil || ctx.Err() != nil
 	return err
 }
@@ -165,7 +165,8 @@ func (n *nodeSteps) awaitDrain(ctx workflow.Context, opts cluster.DrainOptions, 
 	n.inDrain = true
 	defer func() { n.inDrain = false }()
 	return n.withRetries(ctx, "drain", func(ctx workflow.Context) error {
-		out, err := runbook.CallDisruptive(ctx, n.disruption(), n.Waiting("drain "+n.name(), DrainLimit(n.in.Strategy, n.Timing())), runbook.AKube.DrainForWork,
+		out, err := runbook.CallDisruptive(ctx, n.disruption(), n.Waiting("drain "+n.name(), DrainLimit(n.in.Strategy, n.Timing())),
+			runbook.A.Kube.DrainForWork,
 			kubeact.DrainForWorkInput{NodeWorkInput: n.work(), Options: opts, Early: early})
 		n.drainNote, n.terminating = out.Note, out.Terminating
 		return err
@@ -193,12 +194,12 @@ func (n *nodeSteps) drainOptions() cluster.DrainOptions {
 }
 
 func (n *nodeSteps) reboot(ctx workflow.Context) error {
-	return runbook.DoDisruptive(ctx, n.disruption(), n.Waiting("reboot "+n.name(), n.Timing().Joined), runbook.ATalos.RebootNode,
+	return runbook.DoDisruptive(ctx, n.disruption(), n.Waiting("reboot "+n.name(), n.Timing().Joined), runbook.A.Talos.RebootNode,
 		talosact.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Mode: cluster.RebootDefault})
 }
 
 func (n *nodeSteps) bootOtherSlot(ctx workflow.Context) error {
-	return runbook.DoDisruptive(ctx, n.disruption(), n.Waiting("roll back "+n.name(), n.Timing().Joined), runbook.ATalos.RollbackNode,
+	return runbook.DoDisruptive(ctx, n.disruption(), n.Waiting("roll back "+n.name(), n.Timing().Joined), runbook.A.Talos.RollbackNode,
 		talosact.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID})
 }
 
@@ -211,7 +212,7 @@ func (n *nodeSteps) waitBooted(ctx workflow.Context, already bool, want plan.Ver
 		in.BootID = ""
 	}
 	return n.await(ctx, "wait until it is ready", func(ctx workflow.Context) (err error) {
-		n.booted, err = runbook.Call(ctx, &n.Caller, n.Waiting("wait for "+n.name(), n.Timing().Joined), runbook.ATalos.WaitBooted, in)
+		n.booted, err = runbook.Call(ctx, &n.Caller, n.Waiting("wait for "+n.name(), n.Timing().Joined), runbook.A.Talos.WaitBooted, in)
 		return err
 	})
 }
@@ -223,7 +224,7 @@ func (n *nodeSteps) applyStep(ctx workflow.Context, undrained bool) (out talosac
 		name = "apply the config"
 	}
 	err = n.step(ctx, name, func(ctx workflow.Context) (err error) {
-		out, err = runbook.CallDisruptive(ctx, n.disruption(), n.Waiting(name+" of "+n.name(), n.Timing().Bootstrap), runbook.ATalos.ApplyMachineConfig,
+		out, err = runbook.CallDisruptive(ctx, n.disruption(), n.Waiting(name+" of "+n.name(), n.Timing().Bootstrap), runbook.A.Talos.ApplyMachineConfig,
 			talosact.ApplyConfigInput{NodeWorkInput: n.work(), Stage: &n.in.Stage, Components: n.in.Components, Undrained: undrained})
 		return err
 	})
@@ -238,6 +239,6 @@ func (n *nodeSteps) healthGates(ctx workflow.Context) error {
 		in.Node, in.Target, in.Working = n.name(), n.in.Target, n.in.Seen.Working
 	}
 	return n.withRetries(ctx, "health gates", func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &n.Caller, n.Waiting("health gates", n.Timing().Joined+runbook.ForStable(in.Stable)), runbook.AKube.WaitGates, in)
+		return runbook.Do(ctx, &n.Caller, n.Waiting("health gates", n.Timing().Joined+runbook.ForStable(in.Stable)), runbook.A.Kube.WaitGates, in)
 	})
 }

@@ -121,14 +121,14 @@ func (t talosUpgrade) installAndBoot(ctx workflow.Context) error {
 }
 
 func (t talosUpgrade) pull(ctx workflow.Context) error {
-	return runbook.Do(ctx, &t.Caller, t.Refusable("pull "+t.image, t.Timing().Image), runbook.ATalos.PullImage,
+	return runbook.Do(ctx, &t.Caller, t.Refusable("pull "+t.image, t.Timing().Image), runbook.A.Talos.PullImage,
 		talosact.PullImageInput{NodeWorkInput: t.work(), Image: t.image, Space: cluster.SystemImage})
 }
 
 func (t talosUpgrade) install(ctx workflow.Context, bootID string) (found cluster.Installation, err error) {
 	err = t.step(ctx, "install "+t.want.Talos, func(ctx workflow.Context) (err error) {
 		t.note = "its installation did not finish cleanly, and may take effect with its next reboot"
-		found, err = runbook.Call(ctx, &t.Caller, t.Waiting("install "+t.image, t.Timing().Image), runbook.ATalos.InstallTalos,
+		found, err = runbook.Call(ctx, &t.Caller, t.Waiting("install "+t.image, t.Timing().Image), runbook.A.Talos.InstallTalos,
 			talosact.InstallInput{NodeWorkInput: t.work(), Image: t.image, BootID: bootID})
 		return err
 	})
@@ -139,7 +139,7 @@ func (t talosUpgrade) install(ctx workflow.Context, bootID string) (found cluste
 }
 
 func (t talosUpgrade) upgradeWhole(ctx workflow.Context) error {
-	return runbook.DoDisruptive(ctx, t.disruption(), t.Waiting("upgrade "+t.name(), t.Timing().Joined), runbook.ATalos.UpgradeTalosWhole,
+	return runbook.DoDisruptive(ctx, t.disruption(), t.Waiting("upgrade "+t.name(), t.Timing().Joined), runbook.A.Talos.UpgradeTalosWhole,
 		talosact.WholeUpgradeInput{NodeWorkInput: t.work(), Image: t.image, BootID: t.in.Seen.BootID})
 }
 

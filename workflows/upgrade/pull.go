@@ -20,7 +20,7 @@ func (s *Stages) pullImages(ctx workflow.Context, stage upgradeplan.Stage, want 
 	return runbook.ForEach(ctx, "pull images", maxParallelPulls, nodes, func(ctx workflow.Context, t wire.UpgradeTarget) error {
 		left, err := s.Cluster.departure(t).Watch(ctx, func(ctx workflow.Context) error {
 			return runbook.Do(ctx, &s.Book.Caller, s.Book.Refusable("pull images on "+t.Node.Name, s.Book.Timing().Image),
-				runbook.ATalos.PullComponentImages, talosact.PullComponentsInput{NodeWorkInput: s.nodeWork(t), Stage: want.ForNode(t.Group, t.Node.Name)})
+				runbook.A.Talos.PullComponentImages, talosact.PullComponentsInput{NodeWorkInput: s.nodeWork(t), Stage: want.ForNode(t.Group, t.Node.Name)})
 		})
 		if err == nil && !left {
 			noteFinished(s.State, stage, workPull, t.Node.MachineID)

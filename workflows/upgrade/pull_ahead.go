@@ -31,7 +31,7 @@ func (r *rollout) pullAhead(ctx workflow.Context, want wire.PinnedStage, work ap
 		n.pulled = true
 		opts := r.book.Waiting("pull the installer on "+n.Name+" before its turn", r.book.Timing().Image)
 		opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 1}
-		workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.ATalos.PullImage, talosact.PullImageInput{
+		workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.A.Talos.PullImage, talosact.PullImageInput{
 			NodeWorkInput: activities.NodeWorkInput{Ref: r.book.Ref(), Target: targets[at]},
 			Image:         want.Pinned.ForNode(n.Group, n.Name).InstallerImage, Space: cluster.SystemImage,
 		})

@@ -140,7 +140,7 @@ func (s *Stages) configStage(ctx workflow.Context, stage upgradeplan.Stage, want
 			spec := want.Recorded().Spec
 			spec.Network.AdminCIDRs = had
 			first, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs with the previous administrators"),
-				runbook.AVersions.FreezeLeg, versionact.PinStageInput{Ref: s.Book.Ref(), Spec: spec, To: stage.Recorded()})
+				runbook.A.Versions.FreezeLeg, versionact.PinStageInput{Ref: s.Book.Ref(), Spec: spec, To: stage.Recorded()})
 			if err != nil {
 				return err
 			}
@@ -201,7 +201,7 @@ func (s *Stages) resolve(ctx workflow.Context, stage upgradeplan.Stage, store bo
 		in.ImagesOf = last.Spec.Cloud.Pool
 		in.KeepsImages = stage.Kind != upgradeplan.StageTalos && (stage.To.Talos != last.Pinned.TalosVersion || stage.To.Schematic != last.Pinned.Schematic)
 	}
-	return runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs for "+DescribeStage(stage)), runbook.AVersions.FreezeLeg, in)
+	return runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs for "+DescribeStage(stage)), runbook.A.Versions.FreezeLeg, in)
 }
 
 // stageSpec is the spec during a stage. Config changes that do not come from versions have a stage
@@ -244,7 +244,7 @@ func (s *Stages) SaveEtcd(ctx workflow.Context) error {
 		n := s.Cluster.FindObserved(t.Node.Name)
 		return n.Problem == "" && !n.LeftEtcd
 	})
-	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Refusable("snapshot of etcd", runbook.TransferLimit), runbook.ASnapshots.SnapshotEtcd,
+	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Refusable("snapshot of etcd", runbook.TransferLimit), runbook.A.Snapshots.SnapshotEtcd,
 		backup.SnapshotInput{NodeWorkInput: s.nodeWork(planes[max(member, 0)]), Name: name})
 	if err != nil {
 		return err
@@ -285,7 +285,7 @@ func (s *Stages) commit(ctx workflow.Context, want wire.PinnedStage) error {
 		return err
 	}
 	opts := s.Cluster.ConflictIsFinal("record " + want.Pinned.TalosVersion + ", Kubernetes " + want.Pinned.KubernetesVersion)
-	rec, err := runbook.Call(ctx, &s.Book.Caller, opts, runbook.ARecords.CommitLeg,
+	rec, err := runbook.Call(ctx, &s.Book.Caller, opts, runbook.A.Records.CommitLeg,
 		activities.CommitStageInput{
 			Ref: s.Book.Ref(), From: s.Cluster.Resolved.Record.SpecDigest, Spec: want.Spec, SpecDigest: want.SpecDigest, Pinned: want.Pinned,
 			UnusedTalos: unused, Renewed: s.Cluster.Resolved.Renewed,

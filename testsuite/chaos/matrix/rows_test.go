@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/chaos/temporalproxy"
-	"github.com/ichor-project/ichor/workflows"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // notHere are activities that neither ProvisionCluster nor DeleteCluster needs, with their
@@ -201,7 +201,7 @@ func applyRows() []string {
 // registered returns the names of the worker's activities.
 func registered() []string {
 	var names []string
-	for field := range reflect.TypeFor[workflows.Activities]().Fields() {
+	for field := range reflect.TypeFor[runbook.Activities]().Fields() {
 		for method := range field.Type.Methods() {
 			names = append(names, method.Name)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/workflows"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // registry notes the workflow types that the worker registers.
@@ -26,7 +27,7 @@ func (registry) RegisterActivity(any) {}
 // TestEveryTypeHasItsRows compares the registered workflow types with the table of this test.
 func TestEveryTypeHasItsRows(t *testing.T) {
 	r := registry{types: map[string]bool{}}
-	workflows.Register(r, workflows.Activities{})
+	workflows.Register(r, runbook.Activities{})
 	// An import needs a cluster that Ichor has not made. TestImportIsInterrupted of testsuite/lives cancels it, terminates it and starts it again.
 	// The monitor holds no operation, and workers start it again: see TestMonitorOfNodes of testsuite/e2e/repair.
 	tested := map[string]bool{api.TypeImportCluster: true, api.TypeMonitorNodes: true}
