@@ -48,7 +48,7 @@ func downgrade(l *lives.Life, upgrading bool) {
 	if upgrading {
 		start(cluster.LifecycleID(lives.Demo), api.TypeRollingUpgrade)
 	}
-	synctest.Wait()
+	time.Sleep(time.Second)
 	older.Kill()
 	l.Forecast = nil
 }

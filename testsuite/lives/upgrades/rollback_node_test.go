@@ -101,7 +101,7 @@ func TestRollbackWithAConfigOfTheNewerTalos(t *testing.T) {
 			{"{apiVersion: v1alpha1, kind: FilesystemTrimConfig, interval: 168h0m0s}", "document FilesystemTrimConfig"},
 			{"{apiVersion: v1alpha1, kind: TimeSyncConfig, ntp: {useNTS: false}}", "field ntp.useNTS of TimeSyncConfig"},
 		} {
-			with, node := plain, l.Names(lives.Workers)[i]
+			with, node := plain, l.Machines(lives.Workers)[i].Name
 			with.Network = c.patch
 			l.ApplyNow(with)
 			since := len(l.World.Events())
