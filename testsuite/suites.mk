@@ -27,18 +27,16 @@ export RAPID_NOFAILFILE := true
 
 ## ---------------------------------------------------------------- without a whole system
 
-# The longest begin first, so that no core is idle at the end. make test-talosctl runs the subtests that are left out here, so that
-# a first make test need not compile talosctl.
-LONGEST   := $(call below,lives $(addprefix lives/,recovery pools fleets upgrades changes)) ./workflows ./starter
-unit_flags = -skip '$(if $(SKIP),$(SKIP)|)/real_talosctl'
+# The longest begin first, so that no core is idle at the end.
+LONGEST := $(call below,lives $(addprefix lives/,recovery pools fleets upgrades changes)) ./workflows ./starter
 
 .PHONY: test race test-slow plans
 test race: tags =
 test: $(RUNNER) $(TOOLBIN)/temporal ## go test ./... with a fixed seed: unit, workflow, contract and replay tests, and simulated lives
-	$(call suite,-parallel 4 $(unit_flags) $(LONGEST) ./...)
+	$(call suite,-parallel 4 $(LONGEST) ./...)
 
 race: $(RUNNER) $(TOOLBIN)/temporal ## The same under the race detector; needs a C compiler
-	$(call suite,-p 2 -parallel 2 -race $(unit_flags) $(LONGEST) ./...,CGO_ENABLED=1)
+	$(call suite,-p 2 -parallel 2 -race $(LONGEST) ./...,CGO_ENABLED=1)
 
 # Without AWS, Git and SQLite, the worker of a first demo must refuse what needs them. Go's cache of results does not see the page that
 # the test of kine reads outside its module.
@@ -64,7 +62,7 @@ soak: tags = $(if $(PACKAGES),-tags systems)
 soak: export LIVES ?= 20
 soak: runner_flags = -soak $(ROUNDS) -pause $(PAUSE) $(if $(SEED),-seed $(SEED)) $(if $(PACKAGES),,-since '$(BASE)')
 soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under load and with new seeds; BASE=commit or PACKAGES=./folder
-	$(call suite,-parallel 4 $(unit_flags) $(or $(PACKAGES),$(LONGEST) $(filter-out $(LONGEST),$(packages))))
+	$(call suite,-parallel 4 $(or $(PACKAGES),$(LONGEST) $(filter-out $(LONGEST),$(packages))))
 
 ## ---------------------------------------------------------------- whole systems
 
@@ -208,7 +206,7 @@ test-fields: $(RUNNER) # Change each field of the spec on each simulated provide
 
 .PHONY: test-talosctl
 test-talosctl: $(RUNNER) $(TOOLBIN)/talosctl # Generate the configs of exports again with the real talosctl
-	$(call suite,-run '^Test(Export|AnExport|TranslatedAddresses|DerivedCommands)' $(call below,lives/pools lives/recovery) ./internal/clients/talos/derive)
+	$(call suite,-tags talosctl -run '^Test(Export|AnExport|TranslatedAddresses|DerivedCommands)' $(call below,lives/pools lives/recovery) ./internal/clients/talos/derive)
 
 test-drain: export ICHOR_TEST_DRAINS = all
 test-drain: # The same pods and budgets, drained by Ichor and by kubectl with the real Kubernetes

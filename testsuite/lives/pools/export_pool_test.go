@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives"
+	"github.com/ichor-project/ichor/testsuite/tool"
 )
 
 func TestExportAndReleaseOfAPool(t *testing.T) {
@@ -36,7 +37,7 @@ func TestExportAndReleaseOfAPool(t *testing.T) {
 		}
 		p.Export(p.T.TempDir(), map[string]int{"confirmed": 3})
 	})
-	if !t.Failed() {
+	if tool.Talosctl && !t.Failed() {
 		t.Run("real talosctl", func(t *testing.T) { alone.WantRegenerated(t, 5) })
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives"
+	"github.com/ichor-project/ichor/testsuite/tool"
 )
 
 func wantUnknown(e lives.Export, t *testing.T, text string) {
@@ -64,7 +65,7 @@ func TestExport(t *testing.T) {
 		alone.Read(l.T, "nodes/"+cluster.MachineName(lives.Demo, lives.Workers, "new")+".yaml")
 		l.StartWorker()
 	})
-	if !t.Failed() {
+	if tool.Talosctl && !t.Failed() {
 		t.Run("real talosctl", func(t *testing.T) { whole.WantRegenerated(t, 5) })
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/lives"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/testsuite/tool"
 )
 
 func namesItsAddress(m world.Machine) bool { return strings.Contains(m.Config, "- "+m.Public+"\n") }
@@ -60,7 +61,7 @@ func TestTranslatedAddresses(t *testing.T) {
 		}
 		l.Delete()
 	})
-	if !t.Failed() {
+	if tool.Talosctl && !t.Failed() {
 		t.Run("real talosctl", func(t *testing.T) { whole.WantRegenerated(t, 7) }) // with a new node of each group
 	}
 }

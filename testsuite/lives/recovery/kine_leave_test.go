@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/testsuite/tool"
 )
 
 // unconfirmed is the exit code of a command that would ask in a terminal.
@@ -103,7 +104,7 @@ func TestAnExportKeepsKine(t *testing.T) {
 		}
 		l.said = append(slices.AppendSeq(l.said, maps.Values(texts)), page)
 	})
-	if !t.Failed() {
+	if tool.Talosctl && !t.Failed() {
 		t.Run("real talosctl", func(t *testing.T) { e.WantRegenerated(t, 5) })
 	}
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/fixture/configtest"
+	"github.com/ichor-project/ichor/testsuite/tool"
 )
 
 // patchesToDerive add, change and remove fields, lists and documents, by contract. The second one is for control planes.
@@ -144,7 +145,11 @@ func machineryAsTalosctl(t *testing.T, dir string) func([]string) string {
 // Talos generates, under which it would decrypt no Secret.
 func TestDerivedCommandsGiveTheConfigs(t *testing.T) {
 	const byTalosctl = "real talosctl" // which is that of Talos 1.13
-	for name, at := range map[string]int{"v1.13": 0, "v1.14": 1, byTalosctl: 0} {
+	versions := map[string]int{"v1.13": 0, "v1.14": 1}
+	if tool.Talosctl {
+		versions[byTalosctl] = 0
+	}
+	for name, at := range versions {
 		t.Run(name, func(t *testing.T) {
 			v := configtest.Versions[at]
 			rotated := rotatable(v.Contract)

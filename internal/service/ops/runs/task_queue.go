@@ -124,8 +124,10 @@ func (s *Stranded) HasWrongQueue() bool { return s != nil && (s.foreign && s.unb
 func (s *Stranded) Problem() report.Problem {
 	if name := ClusterOfID(s.ID); s.older {
 		p := report.Problem{What: fmt.Sprintf("%s (workflow %s) %s", s.kind, s.ID, api.OlderRunText)}
-		if p.Do = "a worker ends it within minutes, unless its cluster has such an operation"; s.ID == cluster.LifecycleID(name) {
+		if s.ID == cluster.LifecycleID(name) {
 			p.Do = "end it with: " + s.terminate + "; then see what is left to do: " + remedy.Status(name)
+		} else {
+			p.What += "; a worker ends it within minutes, unless its cluster has such an operation"
 		}
 		return p
 	}
