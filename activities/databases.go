@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -17,7 +18,7 @@ import (
 // for those of plan.RefuseDatabase; Unavailable.
 type Databases interface {
 	// Inspect reads what a database has.
-	Inspect(ctx context.Context, db secrets.Database) (cluster.DatabaseState, error)
+	Inspect(ctx context.Context, db secrets.Database) (live.DatabaseState, error)
 	// Probe commits a write that changes no value, and waits for the open writes before it, until ctx ends. It needs the tables. Errors also
 	// have the reasons NoWrites and OpenWrite.
 	Probe(ctx context.Context, db secrets.Database) error
@@ -57,7 +58,7 @@ type KineConfigs interface {
 	// With returns a config with other settings, which a node takes without a reboot.
 	With(config secrets.Value, k KineSettings) (secrets.Value, error)
 	// Pod returns the name of the mirror pod, and the annotations that tell it from one with other settings.
-	Pod(config secrets.Value) (cluster.SystemPod, error)
+	Pod(config secrets.Value) (live.SystemPod, error)
 }
 
 // DatabaseClients finds and calls the databases of clusters with kine.
@@ -107,7 +108,7 @@ func (d *DatabaseClients) Recorded(ctx context.Context, rec cluster.Record) (Kin
 }
 
 // Check fails unless a cluster can use a database. It changes nothing, and does not wait long.
-func (d *DatabaseClients) Check(ctx context.Context, db secrets.Database, ref cluster.Ref, use plan.DatabaseUse) (cluster.DatabaseState, error) {
+func (d *DatabaseClients) Check(ctx context.Context, db secrets.Database, ref cluster.Ref, use plan.DatabaseUse) (live.DatabaseState, error) {
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	has, err := d.Inspect(ctx, db)
@@ -118,7 +119,7 @@ func (d *DatabaseClients) Check(ctx context.Context, db secrets.Database, ref cl
 }
 
 // CheckWrites is Check, and also fails unless the tables that the database has take writes that watches can see.
-func (d *DatabaseClients) CheckWrites(ctx context.Context, db secrets.Database, ref cluster.Ref, use plan.DatabaseUse) (cluster.DatabaseState, error) {
+func (d *DatabaseClients) CheckWrites(ctx context.Context, db secrets.Database, ref cluster.Ref, use plan.DatabaseUse) (live.DatabaseState, error) {
 	has, err := d.Check(ctx, db, ref, use)
 	if err != nil || !has.Objects {
 		return has, err
@@ -136,22 +137,22 @@ func (d *DatabaseClients) CheckPooler(ctx context.Context, db secrets.Database) 
 }
 
 // DatabaseFaultOf returns the fault that an error of Databases stands for; empty for nil.
-func DatabaseFaultOf(err error) cluster.DatabaseFault {
+func DatabaseFaultOf(err error) live.DatabaseFault {
 	switch {
 	case err == nil:
 		return ""
 	case fault.ReasonOf(err) == fault.NoWrites:
-		return cluster.DatabaseUnwritable
+		return live.DatabaseUnwritable
 	case fault.ReasonOf(err) == fault.OpenWrite:
-		return cluster.DatabaseBlocked
+		return live.DatabaseBlocked
 	case fault.Is(err, fault.Invalid):
-		return cluster.DatabaseRefuses
+		return live.DatabaseRefuses
 	}
-	return cluster.DatabaseUnreachable
+	return live.DatabaseUnreachable
 }
 
 // HasObjects reports whether a database has more than empty tables.
-func HasObjects(has cluster.DatabaseState) bool { return has.Objects && !has.Emptied }
+func HasObjects(has live.DatabaseState) bool { return has.Objects && !has.Emptied }
 
 // Former reports whether a former connection still leads to a cluster's objects, and if so, whether the wanted one leads to another database,
 // such as a copy.

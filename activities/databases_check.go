@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -119,7 +120,7 @@ func (d *DatabaseClients) inUse(ctx context.Context, rec cluster.Record, want se
 
 // refuseKept fails if a creation finds objects before it has machine configs. A run that is reset after the deletion of its cluster has the
 // same uid. Its new keys could not read them, and its rollback would drop them.
-func refuseKept(rec cluster.Record, has cluster.DatabaseState) error {
+func refuseKept(rec cluster.Record, has live.DatabaseState) error {
 	if len(rec.Pinned.BaseConfig) > 0 || rec.Recovery != nil || !has.Objects || has.Emptied {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -28,7 +29,7 @@ func (d *DatabaseClients) riskWarnings(ctx context.Context, spec cluster.Spec, k
 	return out, err
 }
 
-func (d *DatabaseClients) openRisks(ctx context.Context, spec cluster.Spec, k KineSettings) ([]cluster.DatabaseRisk, error) {
+func (d *DatabaseClients) openRisks(ctx context.Context, spec cluster.Spec, k KineSettings) ([]live.DatabaseRisk, error) {
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	if !spec.HasReplica() {

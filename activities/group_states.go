@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // GroupStates reads the state of node groups.
@@ -30,8 +31,8 @@ type GroupState struct {
 	// Leaving are the machines that are being drained or deleted.
 	Leaving []GroupMember `json:"leaving,omitempty"`
 	// Database is known to the control planes' group of a cluster with kine. APISilent says of such a cluster that its API does not answer.
-	Database  cluster.DatabaseHealth `json:"database,omitzero"`
-	APISilent bool                   `json:"apiSilent,omitempty"`
+	Database  live.DatabaseHealth `json:"database,omitzero"`
+	APISilent bool                `json:"apiSilent,omitempty"`
 }
 
 // GroupMember is a machine of a node group. Its fields are those of api.MemberStatus.

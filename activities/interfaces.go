@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -17,13 +18,13 @@ import (
 type AddonAPI interface {
 	// InstallRelease installs or upgrades a release unless it is current, and returns what it has deleted or left; a dry run returns all
 	// changes. hook, unless nil, is told of each hook that it waits for. Errors: NotYet with what it waits for; Invalid with the way out.
-	InstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]cluster.ObjectChange, error)
+	InstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]live.ObjectChange, error)
 	// UninstallRelease is the same for the removal of a release. An absent one is success.
-	UninstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]cluster.ObjectChange, error)
+	UninstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]live.ObjectChange, error)
 	// ReleaseManifest returns the objects that the cluster has of a release.
 	ReleaseManifest(ctx context.Context, r cluster.Release) ([]byte, error)
 	// CompareRelease returns how a release and its objects differ from what Ichor has installed.
-	CompareRelease(ctx context.Context, r cluster.Release) ([]cluster.ObjectChange, error)
+	CompareRelease(ctx context.Context, r cluster.Release) ([]live.ObjectChange, error)
 	// AddonHealth returns the objects of an addon that are not healthy.
 	AddonHealth(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectProblem, error)
 }
@@ -35,11 +36,11 @@ type LeaseAPI interface {
 	// WatchWrite returns nil when the API server has stored a change, and its watches have seen it. Errors: NotYet if they are behind.
 	WatchWrite(ctx context.Context) error
 	// Lease reads a Lease. Errors: NotFound.
-	Lease(ctx context.Context, name cluster.LeaseName) (cluster.Lease, error)
+	Lease(ctx context.Context, name live.LeaseName) (live.Lease, error)
 	// APIServerLease reads the Lease that the API server of a node renews through itself. Errors: NotFound.
-	APIServerLease(ctx context.Context, node string) (cluster.Lease, error)
+	APIServerLease(ctx context.Context, node string) (live.Lease, error)
 	// RevokeLease makes a leader step down before another one starts. If the Lease has another holder, that is success.
-	RevokeLease(ctx context.Context, name cluster.LeaseName, holder string) error
+	RevokeLease(ctx context.Context, name live.LeaseName, holder string) error
 	// OwnerMark reads which installation manages the cluster; zero if the cluster does not say.
 	OwnerMark(ctx context.Context) (cluster.OwnerMark, error)
 	// SetOwnerMark replaces that.
@@ -145,7 +146,7 @@ type MachineConfigs interface {
 	Digest(config secrets.Value) (string, error)
 	// Patches returns what the patches of a wanted spec change in the configs of a cluster, and which of these changes are refused.
 	// Errors: Invalid when a patch cannot be applied.
-	Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from ExistingCluster) ([]cluster.GroupConfig, error)
+	Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from ExistingCluster) ([]live.GroupConfig, error)
 	// NeedsReboot reports whether a node with a version of Talos needs a reboot to get from one config to another.
 	NeedsReboot(from, to secrets.Value, talos string) (bool, error)
 	// KeepsAPI reports whether a control plane is known to do so without a restart of the API server, etcd or the node.
@@ -156,10 +157,10 @@ type MachineConfigs interface {
 	// WithNetwork returns a config with the settings of another one that can cut a node off, and whether they differ from its own.
 	WithNetwork(config, of secrets.Value) (out secrets.Value, differs bool, err error)
 	// Images reads the images of Kubernetes from a complete config.
-	Images(config secrets.Value) (cluster.Images, error)
+	Images(config secrets.Value) (live.Images, error)
 	// BootstrapImages returns the images in the manifests that a control plane with this config
 	// renders under a version of Talos, as far as they are known.
-	BootstrapImages(config secrets.Value, talos string) (cluster.BootstrapImages, error)
+	BootstrapImages(config secrets.Value, talos string) (live.BootstrapImages, error)
 	// InlineManifests returns the Kubernetes objects that a complete config has inline, as one manifest.
 	InlineManifests(config secrets.Value) (secrets.Value, error)
 	// UsesDiscovery reports whether a node with a complete config registers with Talos' discovery service.
@@ -204,32 +205,32 @@ type UserDataRequest struct {
 type Machines interface {
 	// Probe reads the state of a node. Errors: Unavailable when it does not answer, Unauthorized
 	// when it answers for another cluster.
-	Probe(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeProbe, error)
+	Probe(ctx context.Context, bundle secrets.Value, address string) (live.NodeProbe, error)
 	// Bootstrap starts a new etcd cluster on a node. If it has one, that is success.
 	Bootstrap(ctx context.Context, bundle secrets.Value, address string) error
 	// Facts reads the versions and the state of a node. Errors as of Probe.
-	Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error)
+	Facts(ctx context.Context, bundle secrets.Value, address string) (live.NodeFacts, error)
 	// Config reads the machine config that a node runs. Errors as of Probe; NotYet while it has none.
 	Config(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error)
 	// Encryption reads which of the volumes that a node has opened are encrypted. Errors as of Probe; NotYet early in a boot.
 	Encryption(ctx context.Context, bundle secrets.Value, address string) (map[string]bool, error)
 	// Boot reads what is needed to tell the pods of a node's current boot and config from older ones. Errors as of
 	// Probe; NotYet early in a boot.
-	Boot(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeBoot, error)
+	Boot(ctx context.Context, bundle secrets.Value, address string) (live.NodeBoot, error)
 	// Pull makes a node pull an image into a namespace of its container runtime. If it has the
 	// image, that is success. progress receives lines for the operator. Errors: Invalid when
 	// there is no such image.
-	Pull(ctx context.Context, bundle secrets.Value, address, image string, space cluster.ImageSpace, progress func(string)) error
+	Pull(ctx context.Context, bundle secrets.Value, address, image string, space live.ImageSpace, progress func(string)) error
 	// Install makes the system of a pulled installer image the one that boots next (Talos 1.13 and
 	// later), at most once in a boot, and only in the boot bootID unless that is empty. Errors: Conflict
 	// while an installer runs; NotFound without the image; Invalid and Unsafe when the installer fails;
 	// Ambiguous when the call ended without the installer's exit code.
-	Install(ctx context.Context, bundle secrets.Value, address, image, bootID string, progress func(string)) (cluster.Installation, error)
+	Install(ctx context.Context, bundle secrets.Value, address, image, bootID string, progress func(string)) (live.Installation, error)
 	// UpgradeWhole is the upgrade of Talos before 1.13: the node drains, installs and reboots by
 	// itself. Errors: Ambiguous when the answer was lost.
 	UpgradeWhole(ctx context.Context, bundle secrets.Value, address, image string) error
 	// Reboot restarts a node without a drain. Errors: Ambiguous when the answer was lost.
-	Reboot(ctx context.Context, bundle secrets.Value, address string, mode cluster.RebootMode) error
+	Reboot(ctx context.Context, bundle secrets.Value, address string, mode live.RebootMode) error
 	// Rollback boots the other slot. Errors: Unsafe when it is empty.
 	Rollback(ctx context.Context, bundle secrets.Value, address string) error
 	// Shutdown turns a machine off without a drain. Errors: Ambiguous when the answer was lost.
@@ -250,7 +251,7 @@ type Machines interface {
 	CallsFrom(address string) string
 	// EtcdHealth returns the state of a node's member of etcd and, if it votes and has a leader, the
 	// members and alarms.
-	EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error)
+	EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (live.EtcdHealth, error)
 	// Forfeit makes a leader of etcd hand leadership over. Safe to repeat.
 	Forfeit(ctx context.Context, bundle secrets.Value, address string) error
 	// RemoveMember removes a member by its id through a healthy control plane. An absent one is
@@ -285,25 +286,25 @@ type KubeAPI interface {
 	EnsureSecret(ctx context.Context, namespace, name, key string, value secrets.Value) error
 	// EnsureCredentials is EnsureSecret for a key that pods read when they start. If it replaces a value, the workloads that name the Secret
 	// roll out again, once. It returns these workloads, also if nothing has changed.
-	EnsureCredentials(ctx context.Context, namespace, name, key string, value secrets.Value) ([]cluster.WorkloadRef, error)
+	EnsureCredentials(ctx context.Context, namespace, name, key string, value secrets.Value) ([]live.WorkloadRef, error)
 	// Apply sends manifests by server-side apply.
 	Apply(ctx context.Context, name string, manifest []byte) error
 	// Prune deletes the objects of former manifests that the current ones lack, and returns what became
 	// of each. Objects that hold data or that another client manages stay.
-	Prune(ctx context.Context, former, current [][]byte) ([]cluster.ObjectChange, error)
+	Prune(ctx context.Context, former, current [][]byte) ([]live.ObjectChange, error)
 	// Covers reports whether the current manifests have all objects of a former one.
 	Covers(former []byte, current [][]byte) bool
-	Nodes(ctx context.Context) ([]cluster.KubeNode, error)
+	Nodes(ctx context.Context) ([]live.KubeNode, error)
 	// DeleteNode deletes a Node object. If it is absent or belongs to another machine, nothing is
 	// deleted, and that is success.
-	DeleteNode(ctx context.Context, node cluster.NodeID) error
+	DeleteNode(ctx context.Context, node live.NodeID) error
 	// SetProviderID sets the provider ID of a node unless it has one. Errors: NotFound.
 	SetProviderID(ctx context.Context, node, providerID string) error
 	// CordonNode cordons a node that will be deleted: it also sets a taint, which no autoscaler
 	// removes. It returns the uid of the Node object. Errors: NotFound.
-	CordonNode(ctx context.Context, node cluster.NodeID) (uid string, err error)
+	CordonNode(ctx context.Context, node live.NodeID) (uid string, err error)
 	// CordonForRemoval is CordonNode for a deletion that UncordonNode can take back, unless CordonNode comes before or after it.
-	CordonForRemoval(ctx context.Context, node cluster.NodeID) (uid string, err error)
+	CordonForRemoval(ctx context.Context, node live.NodeID) (uid string, err error)
 	// UncordonNode undoes CordonForRemoval, and nothing else. Errors: NotFound.
 	UncordonNode(ctx context.Context, name string) error
 	// HoldNode protects a node from the autoscaler during maintenance (annotation
@@ -317,7 +318,7 @@ type KubeAPI interface {
 	// DrainRound requests the eviction of each pod that kubectl drain would evict, once, and
 	// returns the pods and volumes that remain. Errors: NotFound; Invalid, naming the pods, when the
 	// options forbid to evict some from a node that stays.
-	DrainRound(ctx context.Context, d cluster.Drain) (cluster.DrainState, error)
+	DrainRound(ctx context.Context, d live.Drain) (live.DrainState, error)
 	// StuckBudgets lists pod disruption budgets that allow no eviction even while their pods are healthy
 	// (minAvailable 100 %, maxUnavailable 0, one replica).
 	StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error)
@@ -325,24 +326,24 @@ type KubeAPI interface {
 	RemovedAPIs(ctx context.Context, from, to string) ([]plan.Refusal, error)
 	// StaticPod returns the version and readiness of a component's mirror pod on a node. Errors:
 	// NotFound.
-	StaticPod(ctx context.Context, node, component string) (cluster.StaticPod, error)
+	StaticPod(ctx context.Context, node, component string) (live.StaticPod, error)
 	// SystemPods returns the static pods of a node, and its pods of DaemonSets that belong to the system.
-	SystemPods(ctx context.Context, node string) ([]cluster.SystemPod, error)
+	SystemPods(ctx context.Context, node string) ([]live.SystemPod, error)
 	// Gate evaluates a health gate of the operator, and returns nil when it holds. Errors: NotYet
 	// with the reason when it does not, Invalid when it cannot be evaluated.
 	Gate(ctx context.Context, g upgradeplan.Gate) error
 	// PrometheusGate is Gate for one with a query. Other errors than these two say that Prometheus has given no answer.
 	PrometheusGate(ctx context.Context, g upgradeplan.Gate, token secrets.Value) error
 	// DiffManifests returns the changes that Apply of the same manifest would make.
-	DiffManifests(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectChange, error)
+	DiffManifests(ctx context.Context, name string, manifest []byte) ([]live.ObjectChange, error)
 	// Bootstrap applies the manifests that a control plane renders, or does a dry run, and
 	// returns the change of each object. It keeps fields that another client than Talos has
 	// set, and deletes nothing. Errors: Invalid, Conflict or NotYet, naming the objects that
 	// could not be applied, after all others were.
-	Bootstrap(ctx context.Context, manifest []byte, opts cluster.BootstrapOptions) ([]cluster.ObjectChange, error)
+	Bootstrap(ctx context.Context, manifest []byte, opts live.BootstrapOptions) ([]live.ObjectChange, error)
 	// RolledOut returns nil when all pods of a workload have its latest version and are
 	// available, or when there is no such workload. Errors: NotYet with what is missing.
-	RolledOut(ctx context.Context, w cluster.WorkloadRef) error
+	RolledOut(ctx context.Context, w live.WorkloadRef) error
 	// ReserveControlPlanes keeps new pods of unprivileged namespaces off control planes, or ends that with nil. It restarts no pod.
 	// Errors: NotYet until it is in force.
 	ReserveControlPlanes(ctx context.Context, security *cluster.PodSecurity) error
@@ -360,7 +361,7 @@ type KubeAPI interface {
 	// SetLabels sets labels of a node. Errors: NotFound.
 	SetLabels(ctx context.Context, node string, labels []cluster.Tag) error
 	// GetNode reads one Node object. Errors: NotFound.
-	GetNode(ctx context.Context, name string) (cluster.KubeNode, error)
+	GetNode(ctx context.Context, name string) (live.KubeNode, error)
 	// PinnedVolumes returns for each of some nodes the claims of the volumes that only it can mount.
 	PinnedVolumes(ctx context.Context, nodes []string) (map[string][]string, error)
 	// KeepNode uncordons a node whose deletion Ichor or the Cluster Autoscaler has begun, and removes their taints. Errors: NotFound.
@@ -375,13 +376,13 @@ type KubeAPI interface {
 // Inspector reads data that only the pre-flight of an upgrade needs. It changes nothing.
 type Inspector interface {
 	// Authorities returns the certificate authorities in a bundle.
-	Authorities(bundle secrets.Value) ([]cluster.Certificate, error)
+	Authorities(bundle secrets.Value) ([]live.Certificate, error)
 	// Node reads the certificates and the disk space of a node. Errors as of Machines.Facts.
-	Node(ctx context.Context, bundle secrets.Value, address string) (cluster.Inspection, error)
+	Node(ctx context.Context, bundle secrets.Value, address string) (live.Inspection, error)
 	// Refusals returns the settings of a complete machine config with which components of some versions do not work.
-	Refusals(config secrets.Value, on cluster.RunsWith) ([]cluster.RefusedSetting, error)
+	Refusals(config secrets.Value, on live.RunsWith) ([]live.RefusedSetting, error)
 	// PatchWithout returns a config patch without some settings; nil if it has none of them.
-	PatchWithout(patch []byte, settings []cluster.RefusedSetting) ([]byte, error)
+	PatchWithout(patch []byte, settings []live.RefusedSetting) ([]byte, error)
 	// InstallerBytes returns the download size of an installer image. Errors: those of the registry.
 	InstallerBytes(ctx context.Context, image string) (int64, error)
 }

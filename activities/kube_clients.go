@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -157,7 +158,7 @@ func (k *KubeClients) Node(ctx context.Context, t wire.KubeTarget, do func(conte
 const APISilent = "the Kubernetes API does not answer yet"
 
 // List lists the nodes of a target.
-func (k *KubeClients) List(ctx context.Context, target wire.KubeTarget, api KubeAPI) ([]cluster.KubeNode, error) {
+func (k *KubeClients) List(ctx context.Context, target wire.KubeTarget, api KubeAPI) ([]live.KubeNode, error) {
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	nodes, err := api.Nodes(ctx)
@@ -166,7 +167,7 @@ func (k *KubeClients) List(ctx context.Context, target wire.KubeTarget, api Kube
 }
 
 // NodeObjects returns the cluster's Node objects by name, or the reason why it cannot.
-func (k *KubeClients) NodeObjects(ctx context.Context, ref cluster.Ref) (map[string]cluster.KubeNode, string) {
+func (k *KubeClients) NodeObjects(ctx context.Context, ref cluster.Ref) (map[string]live.KubeNode, string) {
 	api, _, err := k.API(ctx, ref)
 	if err != nil {
 		return nil, err.Error()
@@ -175,7 +176,7 @@ func (k *KubeClients) NodeObjects(ctx context.Context, ref cluster.Ref) (map[str
 	if err != nil {
 		return nil, err.Error()
 	}
-	out := make(map[string]cluster.KubeNode, len(nodes))
+	out := make(map[string]live.KubeNode, len(nodes))
 	for _, n := range nodes {
 		out[n.Name] = n
 	}

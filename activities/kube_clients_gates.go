@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -38,7 +39,7 @@ func (k *KubeClients) AskGates(ctx context.Context, of cluster.Ref, gates []clus
 	}
 	all := append([]cluster.Gate{{}}, gates...)
 	verdicts := make([]cluster.GateVerdict, len(all))
-	var nodes []cluster.KubeNode
+	var nodes []live.KubeNode
 	_ = attempt.Each(all, func(i int, g cluster.Gate) error { // it returns only the errors of this function
 		if i == 0 {
 			nodes, err = k.nodesHold(ctx, api, rec)
@@ -56,7 +57,7 @@ func (k *KubeClients) AskGates(ctx context.Context, of cluster.Ref, gates []clus
 }
 
 // groupsOfNodes returns gitops.RolloutCheck.Groups. A node counts once it has been Ready.
-func groupsOfNodes(rec cluster.Record, nodes []cluster.KubeNode) string {
+func groupsOfNodes(rec cluster.Record, nodes []live.KubeNode) string {
 	var names []string
 	for _, n := range nodes {
 		if name := rec.GroupOfNode(n.Name); name != "" && !n.Joining {
@@ -88,7 +89,7 @@ func verdictText(text string) string {
 }
 
 // nodesHold is the built-in gate, and returns the nodes that it has seen. Errors: NotYet when it does not hold; RateLimited, Unavailable.
-func (k *KubeClients) nodesHold(ctx context.Context, api KubeAPI, rec cluster.Record) ([]cluster.KubeNode, error) {
+func (k *KubeClients) nodesHold(ctx context.Context, api KubeAPI, rec cluster.Record) ([]live.KubeNode, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodesTimeout)
 	defer cancel()
 	nodes, err := api.Nodes(ctx)
@@ -98,7 +99,7 @@ func (k *KubeClients) nodesHold(ctx context.Context, api KubeAPI, rec cluster.Re
 	if err != nil {
 		return nil, fault.New(fault.NotYet, "", "%v", err)
 	}
-	lost := slices.DeleteFunc(slices.Clone(nodes), func(n cluster.KubeNode) bool { return n.Ready || n.Joining || isLeaving(n) })
+	lost := slices.DeleteFunc(slices.Clone(nodes), func(n live.KubeNode) bool { return n.Ready || n.Joining || isLeaving(n) })
 	switch {
 	case len(lost) > 0:
 		others := ""
@@ -106,14 +107,14 @@ func (k *KubeClients) nodesHold(ctx context.Context, api KubeAPI, rec cluster.Re
 			others = fmt.Sprintf(" (and %d more)", len(lost)-1)
 		}
 		return nodes, fault.New(fault.NotYet, "", "node %s%s is not Ready: %s", lost[0].Name, others, lost[0].Reason)
-	case !slices.ContainsFunc(nodes, func(n cluster.KubeNode) bool { return n.Ready }):
+	case !slices.ContainsFunc(nodes, func(n live.KubeNode) bool { return n.Ready }):
 		return nodes, fault.New(fault.NotYet, "", "no node is Ready")
 	}
 	return nodes, k.groupsHold(ctx, rec, nodes)
 }
 
 // groupsHold looks for nodes that are missing. Without the workflows of groups, as after the loss of Temporal, only their sum is known.
-func (k *KubeClients) groupsHold(ctx context.Context, rec cluster.Record, nodes []cluster.KubeNode) error {
+func (k *KubeClients) groupsHold(ctx context.Context, rec cluster.Record, nodes []live.KubeNode) error {
 	ready, sum := map[string]bool{}, 0
 	for _, n := range nodes {
 		if n.Ready {
@@ -159,7 +160,7 @@ func groupHolds(g cluster.NodeGroup, state GroupState, ready map[string]bool) er
 }
 
 // isLeaving reports whether Ichor or the Cluster Autoscaler removes a node.
-func isLeaving(n cluster.KubeNode) bool {
+func isLeaving(n live.KubeNode) bool {
 	return n.Deleting || slices.ContainsFunc(n.Taints, func(t cluster.Taint) bool { return t.Key == cluster.AutoscalerTaint })
 }
 

@@ -9,13 +9,14 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 func TestAskGates(t *testing.T) {
 	gates := []cluster.Gate{{Name: "a"}, {Name: "b"}}
-	node := func(n cluster.KubeNode) func(*fixture.Cluster) {
+	node := func(n live.KubeNode) func(*fixture.Cluster) {
 		return func(s *fixture.Cluster) { n.Name, s.ObjectsOf["new"] = "new", &n }
 	}
 	answers := func(a, b fault.Kind) func(*fixture.Cluster) {
@@ -29,10 +30,10 @@ func TestAskGates(t *testing.T) {
 		gate, says string
 	}{
 		"all hold":             {func(*fixture.Cluster) {}, cluster.GatesHold, "", ""},
-		"a node joins":         {node(cluster.KubeNode{Joining: true}), cluster.GatesHold, "", ""},
-		"Ichor deletes a node": {node(cluster.KubeNode{Deleting: true}), cluster.GatesHold, "", ""},
-		"the autoscaler does":  {node(cluster.KubeNode{Taints: []cluster.Taint{{Key: cluster.AutoscalerTaint}}}), cluster.GatesHold, "", ""},
-		"a node is lost":       {node(cluster.KubeNode{Cordoned: true, Reason: "silent"}), cluster.GatesFail, "", "node new is not Ready: silent"},
+		"a node joins":         {node(live.KubeNode{Joining: true}), cluster.GatesHold, "", ""},
+		"Ichor deletes a node": {node(live.KubeNode{Deleting: true}), cluster.GatesHold, "", ""},
+		"the autoscaler does":  {node(live.KubeNode{Taints: []cluster.Taint{{Key: cluster.AutoscalerTaint}}}), cluster.GatesHold, "", ""},
+		"a node is lost":       {node(live.KubeNode{Cordoned: true, Reason: "silent"}), cluster.GatesFail, "", "node new is not Ready: silent"},
 		"an empty list":        {func(s *fixture.Cluster) { clear(s.ObjectsOf) }, cluster.GatesFail, "", "no node is Ready"},
 		"the API is away":      {func(s *fixture.Cluster) { s.KubeErr = fault.New(fault.Unavailable, "list", "refused") }, cluster.GatesFail, "", "refused"},
 		"the API is busy":      {func(s *fixture.Cluster) { s.KubeErr = fault.New(fault.RateLimited, "list", "later") }, cluster.GatesUnanswered, "", "later"},
@@ -148,7 +149,7 @@ func TestGateCountsNodes(t *testing.T) {
 		"and the sum lacks some, too": {50, workerState{err: fault.New(fault.NotFound, "read", "none")}, cluster.GatesFail},
 	} {
 		s := fixture.New()
-		s.Rec.Spec.NodeGroups[0].Min, s.ObjectsOf["one"] = c.min, &cluster.KubeNode{Name: "one", Ready: true}
+		s.Rec.Spec.NodeGroups[0].Min, s.ObjectsOf["one"] = c.min, &live.KubeNode{Name: "one", Ready: true}
 		k := s.Activities().Clients
 		k.Groups = c.group
 		if got := askGates(t, k); got.State != c.state {
@@ -160,7 +161,7 @@ func TestGateCountsNodes(t *testing.T) {
 func TestGateNamesTheGroupsWithNodes(t *testing.T) {
 	s := fixture.New()
 	clear(s.ObjectsOf)
-	for _, n := range []cluster.KubeNode{
+	for _, n := range []live.KubeNode{
 		{Name: "demo-cp-a", Ready: true}, {Name: "demo-cp-b", Ready: true}, {Name: "demo-db-a"}, {Name: "demo-gpu-a", Joining: true}, {Name: "other"},
 	} {
 		s.ObjectsOf[n.Name] = &n

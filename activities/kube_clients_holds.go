@@ -7,16 +7,17 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // HoldIsLeft reports whether the work for which a node is held has ended without releasing it: Temporal says that the holder does not
 // run, or the node that it replaces is not being deleted. all are the nodes of the cluster. Errors: Unavailable.
-func (k *KubeClients) HoldIsLeft(ctx context.Context, n cluster.KubeNode, all []cluster.KubeNode) (bool, error) {
+func (k *KubeClients) HoldIsLeft(ctx context.Context, n live.KubeNode, all []live.KubeNode) (bool, error) {
 	switch {
 	case n.Holder == "" || n.Holder == cluster.VolumesHolder || k.Runs == nil:
 		return false, nil
 	case cluster.HolderYields(n.Holder):
-		return !slices.ContainsFunc(all, func(old cluster.KubeNode) bool {
+		return !slices.ContainsFunc(all, func(old live.KubeNode) bool {
 			return old.Deleting && cluster.ReplacementHolder(old.Name) == n.Holder
 		}), nil
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -22,8 +23,8 @@ func (k heldNode) Open(context.Context, cluster.Record, secrets.Value, string) (
 	return k, nil
 }
 
-func (k heldNode) GetNode(_ context.Context, name string) (cluster.KubeNode, error) {
-	return cluster.KubeNode{Name: name, Holder: *k.holder}, nil
+func (k heldNode) GetNode(_ context.Context, name string) (live.KubeNode, error) {
+	return live.KubeNode{Name: name, Holder: *k.holder}, nil
 }
 
 func (k heldNode) HoldNode(_ context.Context, _, holder string, _ bool) error {

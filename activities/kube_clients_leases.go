@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -28,7 +29,7 @@ const (
 // workLacks returns which work of a control plane is not seen to be done: its own API server commits a write, and the elections in
 // which it takes part have a leader that lasts. Ready pods show neither. A controller manager starts its controllers only once it leads.
 func (k *KubeClients) workLacks(
-	ctx context.Context, rec cluster.Record, bundle secrets.Value, node cluster.NodeAddress, elections map[string]cluster.Election,
+	ctx context.Context, rec cluster.Record, bundle secrets.Value, node cluster.NodeAddress, elections map[string]live.Election,
 ) (string, error) {
 	endpoint, err := k.cached(ctx, rec, bundle, "")
 	if err != nil {
@@ -59,7 +60,7 @@ func writeLacks(ctx context.Context, own, endpoint KubeAPI, node string) string 
 	if refusal == nil {
 		return ""
 	}
-	read := func(ctx context.Context) (cluster.Lease, error) { return endpoint.APIServerLease(ctx, node) }
+	read := func(ctx context.Context) (live.Lease, error) { return endpoint.APIServerLease(ctx, node) }
 	if _, renewed, err := awaitRenewal(ctx, read, apiServerRenewal); renewed && err == nil {
 		return ""
 	}
@@ -67,7 +68,7 @@ func writeLacks(ctx context.Context, own, endpoint KubeAPI, node string) string 
 }
 
 // Leaderless returns the components whose Lease is seen not to be renewed, for longer than an election takes.
-func Leaderless(ctx context.Context, api KubeAPI, elections map[string]cluster.Election) string {
+func Leaderless(ctx context.Context, api KubeAPI, elections map[string]live.Election) string {
 	missing, _ := EachElection(elections, func(component string) (string, error) {
 		seen, err := WatchLease(ctx, api, elections[component].Lease)
 		if err == nil && !seen.WasRenewed {
@@ -83,12 +84,12 @@ func Leaderless(ctx context.Context, api KubeAPI, elections map[string]cluster.E
 
 // LostLeaders returns the components whose Lease has long expired, sorted. It waits only for such a Lease, whose holder may have a slow clock.
 // A component stays among the known ones without an answer, and until a leader has lasted: one that exits takes the Lease at each start.
-func LostLeaders(ctx context.Context, api KubeAPI, elections map[string]cluster.Election, known []string) (out []string) {
+func LostLeaders(ctx context.Context, api KubeAPI, elections map[string]live.Election, known []string) (out []string) {
 	components := plan.SortedKeys(elections)
 	lost := make([]bool, len(components))
 	_ = attempt.Each(components, func(i int, component string) error {
 		lost[i] = slices.Contains(known, component)
-		get := func(ctx context.Context) (cluster.Lease, error) { return api.Lease(ctx, elections[component].Lease) }
+		get := func(ctx context.Context) (live.Lease, error) { return api.Lease(ctx, elections[component].Lease) }
 		reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 		defer cancel()
 		l, err := get(reading)
@@ -119,7 +120,7 @@ func (k *KubeClients) HoldsLease(ctx context.Context, ref cluster.Ref, bundle se
 	}
 	boot, _ := k.Machines.Boot(ctx, bundle, node.Address)
 	for _, e := range boot.Elections {
-		if l, err := api.Lease(ctx, e.Lease); err == nil && cluster.IsHostOf(l.Host(), node.Name) {
+		if l, err := api.Lease(ctx, e.Lease); err == nil && live.IsHostOf(l.Host(), node.Name) {
 			return true
 		}
 	}
@@ -127,7 +128,7 @@ func (k *KubeClients) HoldsLease(ctx context.Context, ref cluster.Ref, bundle se
 }
 
 // EachElection calls check for all components at the same time, and joins what they miss.
-func EachElection(elections map[string]cluster.Election, check func(component string) (string, error)) (string, error) {
+func EachElection(elections map[string]live.Election, check func(component string) (string, error)) (string, error) {
 	missing := make([]string, len(elections))
 	err := attempt.Each(plan.SortedKeys(elections), func(i int, component string) (err error) {
 		missing[i], err = check(component)
@@ -138,14 +139,14 @@ func EachElection(elections map[string]cluster.Election, check func(component st
 
 // WatchedLease is a Lease after a wait for its renewal; the zero value if there is none.
 type WatchedLease struct {
-	cluster.Lease
-	Name       cluster.LeaseName
+	live.Lease
+	Name       live.LeaseName
 	WasRenewed bool
 }
 
 // WatchLease waits for the renewal of the Lease of an election, at most until it expires.
-func WatchLease(ctx context.Context, api KubeAPI, name cluster.LeaseName) (WatchedLease, error) {
-	l, renewed, err := awaitRenewal(ctx, func(ctx context.Context) (cluster.Lease, error) { return api.Lease(ctx, name) }, 0)
+func WatchLease(ctx context.Context, api KubeAPI, name live.LeaseName) (WatchedLease, error) {
+	l, renewed, err := awaitRenewal(ctx, func(ctx context.Context) (live.Lease, error) { return api.Lease(ctx, name) }, 0)
 	if fault.Is(err, fault.NotFound) {
 		err = nil
 	}
@@ -155,9 +156,9 @@ func WatchLease(ctx context.Context, api KubeAPI, name cluster.LeaseName) (Watch
 // awaitRenewal reads a Lease until its time of renewal changes, for the time patience, or else for its duration. That time is compared
 // with no clock.
 func awaitRenewal(
-	ctx context.Context, get func(context.Context) (cluster.Lease, error), patience time.Duration,
-) (last cluster.Lease, renewed bool, err error) {
-	read := func() (cluster.Lease, error) {
+	ctx context.Context, get func(context.Context) (live.Lease, error), patience time.Duration,
+) (last live.Lease, renewed bool, err error) {
+	read := func() (live.Lease, error) {
 		ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 		defer cancel()
 		return get(ctx)
@@ -181,7 +182,7 @@ func (l WatchedLease) Lacks(ctx context.Context, api KubeAPI, component string) 
 	switch {
 	case l.Holder == "":
 		return fmt.Sprintf("%s has no leader: nobody holds the Lease %s", component, l.Name)
-	case l.Holder == cluster.RevokedHolder:
+	case l.Holder == live.RevokedHolder:
 		return fmt.Sprintf("%s has no leader: no other node has taken the Lease %s yet", component, l.Name)
 	case !l.WasRenewed:
 		return fmt.Sprintf("%s has no leader: that on %s no longer renews the Lease %s%s",

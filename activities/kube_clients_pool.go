@@ -15,10 +15,11 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
-func nodeIDOf(m cloud.Machine) cluster.NodeID {
-	return cluster.NodeID{Name: m.Name, Machines: []string{m.ProviderID}}
+func nodeIDOf(m cloud.Machine) live.NodeID {
+	return live.NodeID{Name: m.Name, Machines: []string{m.ProviderID}}
 }
 
 // DeleteNodeOf deletes the Node of a machine that is given back.
@@ -83,7 +84,7 @@ func (k *KubeClients) drainReturned(ctx context.Context, m cloud.Machine) (waits
 			return "has the local volumes of " + JoinFirstNames(claims, ", ") + "; save their data, and delete these claims", nil
 		}
 	}
-	left, err := api.DrainRound(ctx, cluster.Drain{Node: nodeIDOf(m), ID: m.Ref.ID + "/returned", Final: true, Options: settings.Options()})
+	left, err := api.DrainRound(ctx, live.Drain{Node: nodeIDOf(m), ID: m.Ref.ID + "/returned", Final: true, Options: settings.Options()})
 	if err != nil || len(left.Pods) == 0 {
 		return "", err
 	}
@@ -99,8 +100,8 @@ const DrainTimeout = 15 * time.Second
 const podsNamed = 5
 
 // DescribeLeft says which pods are left and why, those first that one budget blocks, and returns the remedy for that budget.
-func DescribeLeft(left []cluster.RemainingPod) (text string, advice remedy.Remedy) {
-	var first cluster.RemainingPod
+func DescribeLeft(left []live.RemainingPod) (text string, advice remedy.Remedy) {
+	var first live.RemainingPod
 	var blocked, others, parts []string
 	for _, p := range left {
 		if first.Budget == "" {

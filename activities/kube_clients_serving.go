@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -34,7 +35,7 @@ func (k *KubeClients) Serving(ctx context.Context, ref cluster.Ref, t wire.Upgra
 // kubelet replaces them, and Talos does not miss a static pod that has no status yet.
 func (k *KubeClients) PodsServing(
 	ctx context.Context, ref cluster.Ref, bundle secrets.Value, t wire.UpgradeTarget, daemonSets []string,
-) (boot cluster.NodeBoot, missing string, err error) {
+) (boot live.NodeBoot, missing string, err error) {
 	reading, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	if boot, err = k.Machines.Boot(reading, bundle, t.Node.Address); err != nil {
@@ -60,7 +61,7 @@ func (k *KubeClients) PodsServing(
 }
 
 // podsLack returns the components and DaemonSets that have no working pod, with the reason of each.
-func podsLack(boot cluster.NodeBoot, pods []cluster.SystemPod, daemonSets []string) map[string]string {
+func podsLack(boot live.NodeBoot, pods []live.SystemPod, daemonSets []string) map[string]string {
 	lacks := map[string]string{}
 	for name := range boot.StaticPods {
 		lacks[name] = "has no pod"
@@ -90,7 +91,7 @@ func podsLack(boot cluster.NodeBoot, pods []cluster.SystemPod, daemonSets []stri
 	return lacks
 }
 
-func (k *KubeClients) systemPods(ctx context.Context, ref cluster.Ref, node string) (pods []cluster.SystemPod, err error) {
+func (k *KubeClients) systemPods(ctx context.Context, ref cluster.Ref, node string) (pods []live.SystemPod, err error) {
 	err = k.OnNode(ctx, NodeWorkInput{Ref: ref}, func(ctx context.Context, api KubeAPI) error {
 		pods, err = api.SystemPods(ctx, node)
 		return err
@@ -110,10 +111,10 @@ func (k *KubeClients) WorkingDaemonSets(ctx context.Context, ref cluster.Ref, no
 }
 
 // NodeReady reads the Node object of a target, and returns why it is not ready.
-func (k *KubeClients) NodeReady(ctx context.Context, in NodeWorkInput) (cluster.KubeNode, string, error) {
+func (k *KubeClients) NodeReady(ctx context.Context, in NodeWorkInput) (live.KubeNode, string, error) {
 	api, rec, err := k.API(ctx, in.Ref)
 	if err != nil {
-		return cluster.KubeNode{}, APISilent, err
+		return live.KubeNode{}, APISilent, err
 	}
 	reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()

@@ -10,30 +10,30 @@ import (
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 const proxySet = "DaemonSet kube-system/kube-proxy"
 
 // servingFixture has a first control plane with a scheduler and a proxy that work. The pods are in this order.
-func servingFixture() (*fixture.Cluster, []cluster.SystemPod) {
+func servingFixture() (*fixture.Cluster, []live.SystemPod) {
 	s := fixture.New()
 	versions := map[string]string{"talos.dev/config-version": "2"}
 	s.Nodes[fixture.Planes[0].Node.Address].Components = map[string]map[string]string{"kube-scheduler": versions}
-	pods := []cluster.SystemPod{
+	pods := []live.SystemPod{
 		{Of: "kube-scheduler", Static: true, Started: fixture.BootedAt, Annotations: versions},
 		{Of: proxySet, Started: fixture.BootedAt.Add(time.Minute)},
 		{Of: "of-the-operator", Static: true, Lacks: "is not ready (Pending)"},
 	}
-	s.System = map[string][]cluster.SystemPod{fixture.Planes[0].Node.Name: pods}
+	s.System = map[string][]live.SystemPod{fixture.Planes[0].Node.Name: pods}
 	return s, pods
 }
 
 // Talos and Kubernetes call the node ready in all these cases.
 func TestGatesWaitForWhatANodeServes(t *testing.T) {
 	node, earlier := fixture.Planes[0].Node.Name, fixture.BootedAt.Add(-time.Second)
-	type pods = []cluster.SystemPod
+	type pods = []live.SystemPod
 	for _, tc := range []struct {
 		name    string
 		set     func(*fixture.Cluster, pods)
@@ -57,7 +57,7 @@ func TestGatesWaitForWhatANodeServes(t *testing.T) {
 		{name: "a pod fails", set: func(_ *fixture.Cluster, p pods) { p[1].Lacks = "is not ready (Error)" }, missing: proxySet + " is not ready (Error)"},
 		{name: "it failed before", set: func(_ *fixture.Cluster, p pods) { p[1].Lacks = "is not ready (Error)" }, broken: true},
 		{name: "its ended predecessor remains", set: func(_ *fixture.Cluster, p pods) {
-			p[2] = cluster.SystemPod{Of: proxySet, Lacks: "is not ready (Terminated)"}
+			p[2] = live.SystemPod{Of: proxySet, Lacks: "is not ready (Terminated)"}
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestGatesWaitForWhatANodeServes(t *testing.T) {
 
 func TestObserveWorkingDaemonSets(t *testing.T) {
 	s, pods := servingFixture()
-	pods[2] = cluster.SystemPod{Of: "DaemonSet kube-system/broken", Lacks: "is not ready (Error)"}
+	pods[2] = live.SystemPod{Of: "DaemonSet kube-system/broken", Lacks: "is not ready (Error)"}
 	out, err := fixture.Act(t, s.Activities().ObserveNodes, talosact.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.Planes[:1], Pods: true})
 	fixture.WantType(t, err, "")
 	if diff := cmp.Diff([]string{proxySet}, out.Nodes[0].Working); diff != "" {

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 )
 
@@ -35,7 +36,7 @@ type CheckedNode struct {
 	Joined bool
 }
 
-// LocalVolumes returns for each of some nodes the names of the data that may be only on its disks: see cluster.LossConsent. A node that has survived a
+// LocalVolumes returns for each of some nodes the names of the data that may be only on its disks: see live.LossConsent. A node that has survived a
 // restore has repairplan.SurvivorClaims first. After an error the result has what is known without Kubernetes. The kubeconfig of a
 // stand-alone group need not have the permission for the list: without it no volume is found.
 func (k NodeData) LocalVolumes(ctx context.Context, t wire.KubeTarget, nodes []CheckedNode) (map[string][]string, error) {
@@ -83,8 +84,8 @@ type VolumeCheck struct {
 	Group string                 `json:"group"`
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// Lose is the consent of the request, and Command the one that makes the request again.
-	Lose    cluster.LossConsent `json:"lose,omitempty"`
-	Command remedy.Remedy       `json:"command,omitempty"`
+	Lose    live.LossConsent `json:"lose,omitempty"`
+	Command remedy.Remedy    `json:"command,omitempty"`
 	// Address and Joined are those of CheckedNode.
 	Address string `json:"address,omitempty"`
 	Joined  bool   `json:"joined,omitempty"`
@@ -128,7 +129,7 @@ func (k NodeData) RefuseLoss(ctx context.Context, t wire.KubeTarget, name string
 			Kind: fault.Unsafe, Reason: fault.LocalVolumes, Remedy: accept, Message: name + " " + repairplan.LocalVolumesRefusal(check.Group, lacks, accept),
 		}
 	}
-	if slices.Contains(check.Lose, cluster.UnknownVolumes) {
+	if slices.Contains(check.Lose, live.UnknownVolumes) {
 		return ctx.Err()
 	}
 	return err
@@ -138,10 +139,10 @@ func (k NodeData) RefuseLoss(ctx context.Context, t wire.KubeTarget, name string
 func (c *VolumeCheck) accepting(rec cluster.Record, node string, lacks []string) remedy.Remedy {
 	_, object := rec.Owner.Object()
 	switch {
-	case c.Command == "" || cluster.LossesOn(node, lacks) == nil:
+	case c.Command == "" || live.LossesOn(node, lacks) == nil:
 		return ""
 	case c.Command != remedy.ApplyEdited(remedy.File) || rec.Owner.Source == "":
-		return remedy.Losing(c.Command, c.Lose.With(cluster.LossNames(lacks))...)
+		return remedy.Losing(c.Command, c.Lose.With(live.LossNames(lacks))...)
 	case object:
 		return ""
 	}

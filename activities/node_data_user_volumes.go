@@ -9,13 +9,14 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // NodeVolumes reads the volumes that Talos manages.
 type NodeVolumes interface {
 	// Volumes returns the user, raw and swap volumes that exist on a node. Errors as of Machines.Config.
-	Volumes(ctx context.Context, bundle secrets.Value, address string) ([]cluster.Volume, error)
+	Volumes(ctx context.Context, bundle secrets.Value, address string) ([]live.Volume, error)
 }
 
 // askTimeout limits the questions to a node for its volumes, and to a group for its members. Without an answer the spec decides.

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -19,14 +20,14 @@ import (
 // ReadFacts reads the state of one node, and never returns that of another. A machine in maintenance mode has no name, and takes no
 // call with a certificate of the cluster. Errors: Unavailable, with the reason Unidentified, when the node at the address has another
 // name or none yet; those of Machines.Facts.
-func ReadFacts(ctx context.Context, m Machines, bundle secrets.Value, t wire.UpgradeTarget) (cluster.NodeFacts, error) {
+func ReadFacts(ctx context.Context, m Machines, bundle secrets.Value, t wire.UpgradeTarget) (live.NodeFacts, error) {
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	f, err := m.Facts(ctx, bundle, t.Node.Address)
 	if err != nil || f.Stage == StageMaintenance || f.Hostname == t.Node.Name {
 		return f, err
 	}
-	return cluster.NodeFacts{}, Unidentified(t.Node, f.Hostname)
+	return live.NodeFacts{}, Unidentified(t.Node, f.Hostname)
 }
 
 // Identify returns nil when a node may be changed through its address, for callers that need no facts. Errors: those of ReadFacts.

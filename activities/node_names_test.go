@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -16,9 +17,9 @@ func TestNodesWithOwnNames(t *testing.T) {
 	s.Pinned = map[string][]string{"node1": {"db/data"}}
 	for name, group := range map[string]string{"node1": "db", "node2": "worker"} {
 		s.Rec.NoteNode(name, cluster.NodeRecord{Group: group})
-		s.ObjectsOf[name] = &cluster.KubeNode{Name: name}
+		s.ObjectsOf[name] = &live.KubeNode{Name: name}
 	}
-	s.ObjectsOf["node3"] = &cluster.KubeNode{Name: "node3"}
+	s.ObjectsOf["node3"] = &live.KubeNode{Name: "node3"}
 
 	found, err := fixture.Act(t, s.Activities().FindLocalVolumes, kubeact.FindLocalVolumesInput{Ref: fixture.Ref, Groups: []string{"db"}})
 	if err != nil || len(found.Refusals) != 1 || !strings.Contains(found.Refusals[0].Reason, "for group db") {

@@ -5,11 +5,11 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // ProblemList is a list of problems with fields of a spec, as one error.
-type ProblemList []cluster.Problem
+type ProblemList []input.Problem
 
 func (p ProblemList) Error() string {
 	all := make([]string, len(p))
@@ -21,7 +21,7 @@ func (p ProblemList) Error() string {
 
 // Add adds a problem of a field.
 func (p *ProblemList) Add(field, format string, args ...any) {
-	(*cluster.Problems)(p).Add(field, format, args...)
+	(*input.Problems)(p).Add(field, format, args...)
 }
 
 // AccountProblemOf reports an error from outside the cloud account.

@@ -12,6 +12,8 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -307,8 +309,8 @@ func changeFormer(rec *cluster.Record, in RecordChange) {
 
 // relabel gives a record the labels of a workflow's input, if that has any. Errors: Invalid.
 func relabel(rec *cluster.Record, labels map[string]string) error {
-	var problems cluster.Problems
-	if cluster.ValidateLabels(plan.LabelsField, labels, &problems); len(problems) == 0 && len(labels) > 0 {
+	var problems input.Problems
+	if validate.Labels(plan.LabelsField, labels, &problems); len(problems) == 0 && len(labels) > 0 {
 		rec.Relabel(labels)
 	}
 	return fault.Wrap(fault.Invalid, "record the labels", problems.Err())

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -24,7 +25,7 @@ type Replica interface {
 	// Probe fails unless the key may list, read, write and delete. It leaves nothing behind.
 	Probe(ctx context.Context) error
 	// Risks returns those of the bucket for a generation, or with 0 for a cluster that has none there. It leaves nothing behind.
-	Risks(ctx context.Context, generation int) ([]cluster.DatabaseRisk, error)
+	Risks(ctx context.Context, generation int) ([]live.DatabaseRisk, error)
 	// Generations returns the numbers of those that the bucket has, in ascending order.
 	Generations(ctx context.Context) ([]int, error)
 	// Inspect reads the state of a generation. That has the address even after an error.

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
@@ -35,7 +36,7 @@ func (a applied) OpenKubeconfig(context.Context, secrets.Value) (activities.Kube
 	return a, nil
 }
 
-func (applied) InstallRelease(context.Context, cluster.Release, cluster.ReleaseOptions, func(string)) ([]cluster.ObjectChange, error) {
+func (applied) InstallRelease(context.Context, cluster.Release, cluster.ReleaseOptions, func(string)) ([]live.ObjectChange, error) {
 	return nil, nil
 }
 

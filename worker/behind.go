@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -87,7 +88,7 @@ func (w *behindWatch) pass(ctx context.Context, now time.Time) (ready bool, err 
 		return false, err
 	}
 	records := store.Readable(all)
-	var talos cluster.TalosReleases
+	var talos live.TalosReleases
 	if ready = slices.ContainsFunc(records, func(r cluster.Record) bool { return r.Phase == cluster.PhaseReady }); ready {
 		talos, err = w.talosReleases(ctx, now)
 	}
@@ -100,7 +101,7 @@ func (w *behindWatch) pass(ctx context.Context, now time.Time) (ready bool, err 
 }
 
 // talosReleases returns the newest list that can be had, also with an error.
-func (w *behindWatch) talosReleases(ctx context.Context, now time.Time) (cluster.TalosReleases, error) {
+func (w *behindWatch) talosReleases(ctx context.Context, now time.Time) (live.TalosReleases, error) {
 	known, err := w.store.Versions().Talos(ctx)
 	if age := now.Sub(known.Read); err == nil && age.Abs() < releasesEvery {
 		return known, nil
@@ -112,7 +113,7 @@ func (w *behindWatch) talosReleases(ctx context.Context, now time.Time) (cluster
 	if err != nil {
 		return known, err
 	}
-	known = cluster.TalosReleases{Versions: versions, Read: now.UTC()}
+	known = live.TalosReleases{Versions: versions, Read: now.UTC()}
 	return known, w.store.Versions().PutTalos(ctx, known)
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -16,19 +16,19 @@ type inspector struct{ factory imagefactory.Factory }
 
 var _ activities.Inspector = inspector{}
 
-func (inspector) Authorities(bundle secrets.Value) ([]cluster.Certificate, error) {
+func (inspector) Authorities(bundle secrets.Value) ([]live.Certificate, error) {
 	return talos.Authorities(bundle)
 }
 
-func (inspector) Node(ctx context.Context, bundle secrets.Value, address string) (cluster.Inspection, error) {
+func (inspector) Node(ctx context.Context, bundle secrets.Value, address string) (live.Inspection, error) {
 	return talos.Inspect(ctx, bundle, address)
 }
 
-func (inspector) Refusals(config secrets.Value, on cluster.RunsWith) ([]cluster.RefusedSetting, error) {
+func (inspector) Refusals(config secrets.Value, on live.RunsWith) ([]live.RefusedSetting, error) {
 	return machineconfig.Refusals(config, on)
 }
 
-func (inspector) PatchWithout(patch []byte, settings []cluster.RefusedSetting) ([]byte, error) {
+func (inspector) PatchWithout(patch []byte, settings []live.RefusedSetting) ([]byte, error) {
 	return machineconfig.PatchWithout(patch, settings)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/openstack"
 	"github.com/ichor-project/ichor/worker/adapter"
@@ -77,12 +78,12 @@ func (p *project) Resolve(_ context.Context, ref secrets.Ref) (secrets.Value, er
 	return secrets.Value{}, fault.New(cmp.Or(p.lacks, fault.NotFound), "resolve", "nothing at %s", ref)
 }
 
-func (p *project) EnsureCredentials(_ context.Context, _, _, _ string, value secrets.Value) ([]cluster.WorkloadRef, error) {
+func (p *project) EnsureCredentials(_ context.Context, _, _, _ string, value secrets.Value) ([]live.WorkloadRef, error) {
 	p.file.Store(value.RevealString())
-	return []cluster.WorkloadRef{{Name: "controller"}}, nil
+	return []live.WorkloadRef{{Name: "controller"}}, nil
 }
 
-func (p *project) RolledOut(context.Context, cluster.WorkloadRef) error {
+func (p *project) RolledOut(context.Context, live.WorkloadRef) error {
 	p.rollout()
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
@@ -53,7 +54,7 @@ func TestConfigThatNeedsARebootOnAnEmulatedNode(t *testing.T) {
 	f.talos.Machines = m
 	stage := f.patched("cluster: {etcd: {extraArgs: {quota-backend-bytes: '8589934592'}}}\n---\napiVersion: v1alpha1\nkind: NetworkRuleConfig\n" +
 		"name: metrics\nportSelector: {ports: [9100], protocol: tcp}\ningress: [{subnet: 10.11.0.0/24}]\n")
-	apply := func(undrained bool) (talosact.ApplyConfigResult, cluster.NodeFacts) {
+	apply := func(undrained bool) (talosact.ApplyConfigResult, live.NodeFacts) {
 		out := ok(t, f.talos.ApplyMachineConfig, talosact.ApplyConfigInput{NodeWorkInput: f.work(0), Stage: stage, Undrained: undrained})
 		facts, err := talos.Machines{}.Facts(t.Context(), f.bundle(), f.targets[0].Node.Address)
 		if err != nil {
@@ -62,7 +63,7 @@ func TestConfigThatNeedsARebootOnAnEmulatedNode(t *testing.T) {
 		return out, facts
 	}
 	var out talosact.ApplyConfigResult
-	var has cluster.NodeFacts
+	var has live.NodeFacts
 	for range 2 { // the second time it takes back what was staged
 		if out, has = apply(true); !out.NeedsReboot || out.Staged || has.ConfigSHA256 == out.SHA256 || has.NextConfigSHA256 != "" {
 			t.Errorf("before the drain: %+v, %+v", out, has)

@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -44,10 +45,10 @@ func (readyKube) OpenKubeconfig(context.Context, secrets.Value) (activities.Kube
 	return readyKube{}, nil
 }
 
-func (readyKube) Nodes(context.Context) ([]cluster.KubeNode, error) { return nil, nil }
+func (readyKube) Nodes(context.Context) ([]live.KubeNode, error) { return nil, nil }
 
-func (readyKube) GetNode(_ context.Context, name string) (cluster.KubeNode, error) {
-	return cluster.KubeNode{Name: name, Ready: true}, nil
+func (readyKube) GetNode(_ context.Context, name string) (live.KubeNode, error) {
+	return live.KubeNode{Name: name, Ready: true}, nil
 }
 
 // oneCloud is an account whose image format is all that the test uses.
@@ -267,7 +268,7 @@ func TestUpgradeOfEmulatedNodes(t *testing.T) {
 
 	to := plan.Versions{Talos: "v1.14.1", Schematic: otherSchematic, Kubernetes: "v1.35.2"}
 	stage := f.pin(to)
-	ok(t, none(f.talos.PullImage), talosact.PullImageInput{NodeWorkInput: f.work(0), Image: stage.Pinned.InstallerImage, Space: cluster.SystemImage})
+	ok(t, none(f.talos.PullImage), talosact.PullImageInput{NodeWorkInput: f.work(0), Image: stage.Pinned.InstallerImage, Space: live.SystemImage})
 	ok(t, none(f.talos.PullComponentImages), talosact.PullComponentsInput{NodeWorkInput: f.work(0), Stage: *stage})
 	install := func() {
 		t.Helper()

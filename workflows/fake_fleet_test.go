@@ -22,6 +22,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -311,7 +312,7 @@ func (f *fakeFleet) PullComponentImages(_ context.Context, in talosact.PullCompo
 	return f.act("pull", in.Target, nil)
 }
 
-func (f *fakeFleet) InstallTalos(_ context.Context, in talosact.InstallInput) (out cluster.Installation, err error) {
+func (f *fakeFleet) InstallTalos(_ context.Context, in talosact.InstallInput) (out live.Installation, err error) {
 	err = f.act("install", in.Target, func(n *fakeNode) {
 		out.Earlier = n.installed.Talos != "" || n.unsure || in.BootID != "" && in.BootID != n.BootID
 		if !n.unsure {

@@ -29,6 +29,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -39,7 +40,7 @@ import (
 // time skipping. It tests their decisions; devcloud tests the protocols.
 type fakeWorld struct {
 	// leftHolds are what a watch of nodes sees.
-	leftHolds []cluster.LeftHold
+	leftHolds []live.LeftHold
 
 	mu        sync.Mutex
 	record    cluster.Record
@@ -203,14 +204,14 @@ func (w *fakeWorld) NodeSettings(secrets.Value) (plan.NodeSettings, error) {
 	return plan.NodeSettings{}, nil
 }
 
-func (w *fakeWorld) Probe(_ context.Context, _ secrets.Value, address string) (cluster.NodeProbe, error) {
+func (w *fakeWorld) Probe(_ context.Context, _ secrets.Value, address string) (live.NodeProbe, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before, _ := w.enter("probe")
 	if w.deaf != nil && w.deaf(address) {
-		return cluster.NodeProbe{}, fault.New(fault.Unavailable, "probe", "%s does not answer", address)
+		return live.NodeProbe{}, fault.New(fault.Unavailable, "probe", "%s does not answer", address)
 	}
-	return cluster.NodeProbe{Version: "v1.13.5", Stage: "running"}, before
+	return live.NodeProbe{Version: "v1.13.5", Stage: "running"}, before
 }
 
 func (w *fakeWorld) Bootstrap(_ context.Context, _ secrets.Value, address string) error {
@@ -229,7 +230,7 @@ type fakeMachines struct {
 	w                   *fakeWorld
 }
 
-func (m fakeMachines) Probe(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeProbe, error) {
+func (m fakeMachines) Probe(ctx context.Context, bundle secrets.Value, address string) (live.NodeProbe, error) {
 	return m.w.Probe(ctx, bundle, address)
 }
 
@@ -237,11 +238,11 @@ func (m fakeMachines) Bootstrap(ctx context.Context, bundle secrets.Value, addre
 	return m.w.Bootstrap(ctx, bundle, address)
 }
 
-func (fakeMachines) Boot(context.Context, secrets.Value, string) (cluster.NodeBoot, error) {
-	return cluster.NodeBoot{}, nil
+func (fakeMachines) Boot(context.Context, secrets.Value, string) (live.NodeBoot, error) {
+	return live.NodeBoot{}, nil
 }
 
-func (m fakeMachines) Facts(_ context.Context, _ secrets.Value, address string) (f cluster.NodeFacts, _ error) {
+func (m fakeMachines) Facts(_ context.Context, _ secrets.Value, address string) (f live.NodeFacts, _ error) {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
 	for _, machine := range m.w.machines {
@@ -252,16 +253,16 @@ func (m fakeMachines) Facts(_ context.Context, _ secrets.Value, address string) 
 	return f, nil
 }
 
-func (m fakeMachines) EtcdHealth(_ context.Context, _ secrets.Value, address string) (cluster.EtcdHealth, error) {
+func (m fakeMachines) EtcdHealth(_ context.Context, _ secrets.Value, address string) (live.EtcdHealth, error) {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
 	if m.w.objects["etcd"] == "" {
-		return cluster.EtcdHealth{}, nil
+		return live.EtcdHealth{}, nil
 	}
-	h := cluster.EtcdHealth{Running: true, Leader: 1}
+	h := live.EtcdHealth{Running: true, Leader: 1}
 	for _, machine := range m.w.machines {
 		if machine.Role == cluster.RoleControlPlane {
-			h.Members = append(h.Members, cluster.EtcdMember{ID: uint64(len(h.Members) + 1), Name: machine.Name})
+			h.Members = append(h.Members, live.EtcdMember{ID: uint64(len(h.Members) + 1), Name: machine.Name})
 		}
 		if machine.Public == address || machine.Private == address {
 			h.MemberID = uint64(len(h.Members))
@@ -297,17 +298,17 @@ func (k fakeKube) ControllerObjects(context.Context, cluster.Controllers) (clust
 	return cluster.ControllerObjects{}, nil
 }
 
-func (k fakeKube) CordonNode(_ context.Context, n cluster.NodeID) (string, error) {
+func (k fakeKube) CordonNode(_ context.Context, n live.NodeID) (string, error) {
 	k.w.change(func() { k.w.cordoned = append(k.w.cordoned, n.Name) })
 	return "uid-" + n.Name, nil
 }
 
-func (k fakeKube) DrainRound(_ context.Context, d cluster.Drain) (cluster.DrainState, error) {
+func (k fakeKube) DrainRound(_ context.Context, d live.Drain) (live.DrainState, error) {
 	k.w.change(func() { k.w.drained, k.w.drains = append(k.w.drained, d.Node.Name), append(k.w.drains, d.Options) })
 	if k.w.drainHeld != nil {
-		return cluster.DrainState{}, k.w.drainHeld()
+		return live.DrainState{}, k.w.drainHeld()
 	}
-	return cluster.DrainState{}, nil
+	return live.DrainState{}, nil
 }
 
 func (k fakeKube) HoldNode(_ context.Context, name, holder string, cordon bool) (err error) {
@@ -350,7 +351,7 @@ func (k fakeKube) Apply(_ context.Context, name string, _ []byte) error {
 	return nil
 }
 
-func (k fakeKube) Nodes(context.Context) ([]cluster.KubeNode, error) {
+func (k fakeKube) Nodes(context.Context) ([]live.KubeNode, error) {
 	k.w.mu.Lock()
 	defer k.w.mu.Unlock()
 	if before, _ := k.w.enter("nodes"); before != nil {
@@ -362,22 +363,22 @@ func (k fakeKube) Nodes(context.Context) ([]cluster.KubeNode, error) {
 	if k.w.objects["etcd"] == "" || k.w.mute {
 		return nil, fault.New(fault.Unavailable, "list nodes", "no API yet")
 	}
-	var out []cluster.KubeNode
+	var out []live.KubeNode
 	for _, m := range k.w.machines {
 		if k.w.silent == nil || !k.w.silent(m) {
-			out = append(out, cluster.KubeNode{Name: m.Name, Ready: true, ProviderID: m.ProviderID})
+			out = append(out, live.KubeNode{Name: m.Name, Ready: true, ProviderID: m.ProviderID})
 		}
 	}
 	return out, nil
 }
 
-func (fakeKube) GetNode(_ context.Context, name string) (cluster.KubeNode, error) {
-	return cluster.KubeNode{Name: name, Ready: true}, nil
+func (fakeKube) GetNode(_ context.Context, name string) (live.KubeNode, error) {
+	return live.KubeNode{Name: name, Ready: true}, nil
 }
 
-func (fakeKube) SystemPods(context.Context, string) ([]cluster.SystemPod, error) { return nil, nil }
+func (fakeKube) SystemPods(context.Context, string) ([]live.SystemPod, error) { return nil, nil }
 
-func (k fakeKube) DeleteNode(_ context.Context, n cluster.NodeID) error {
+func (k fakeKube) DeleteNode(_ context.Context, n live.NodeID) error {
 	k.w.change(func() {
 		k.w.forgotten = append(k.w.forgotten, n.Name)
 		if slices.ContainsFunc(k.w.machines, func(m cloud.Machine) bool { return m.Name == n.Name }) {
@@ -524,7 +525,7 @@ func (w *fakeWorld) WithAdmins(config secrets.Value, _ cluster.Spec, _ []string)
 	return config, nil
 }
 
-func (w *fakeWorld) Patches(context.Context, cluster.Record, cluster.Spec, activities.ExistingCluster) ([]cluster.GroupConfig, error) {
+func (w *fakeWorld) Patches(context.Context, cluster.Record, cluster.Spec, activities.ExistingCluster) ([]live.GroupConfig, error) {
 	return nil, nil
 }
 
@@ -558,10 +559,10 @@ func (w *fakeWorld) InlineManifests(secrets.Value) (secrets.Value, error) {
 	return secrets.Value{}, nil
 }
 
-func (w *fakeWorld) BootstrapImages(secrets.Value, string) (cluster.BootstrapImages, error) {
-	return cluster.BootstrapImages{}, nil
+func (w *fakeWorld) BootstrapImages(secrets.Value, string) (live.BootstrapImages, error) {
+	return live.BootstrapImages{}, nil
 }
 
-func (w *fakeWorld) Images(secrets.Value) (cluster.Images, error) {
-	return cluster.Images{}, nil
+func (w *fakeWorld) Images(secrets.Value) (live.Images, error) {
+	return live.Images{}, nil
 }

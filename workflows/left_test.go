@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -17,8 +18,8 @@ func TestGroupShowsLeftHolds(t *testing.T) {
 	w := newFakeWorld()
 	in := scalable(1, 0, 5)
 	in.CloudContext.Timing.Reconcile = 0
-	left := []cluster.LeftHold{{Node: "demo-worker-a", Holder: cluster.RepairID("demo")}}
-	next := func(want, then []cluster.LeftHold) act {
+	left := []live.LeftHold{{Node: "demo-worker-a", Holder: cluster.RepairID("demo")}}
+	next := func(want, then []live.LeftHold) act {
 		return func(env *testsuite.TestWorkflowEnvironment) {
 			s := status(t, env)
 			if diff := cmp.Diff(want, s.Holds); diff != "" || s.HoldsSeen.IsZero() != (want == nil) {

@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/nodegroup"
 	"github.com/ichor-project/ichor/workflows/repair"
@@ -130,8 +131,8 @@ func (r *replacing) UpdateRecord(_ context.Context, in activities.RecordChange) 
 	return r.record, r.did("record planes")
 }
 
-func (r *replacing) WaitMachineAPI(_ context.Context, in activities.WaitMachineAPIInput) (cluster.NodeProbe, error) {
-	return cluster.NodeProbe{}, r.did("answers " + in.Node.Name)
+func (r *replacing) WaitMachineAPI(_ context.Context, in activities.WaitMachineAPIInput) (live.NodeProbe, error) {
+	return live.NodeProbe{}, r.did("answers " + in.Node.Name)
 }
 
 func (r *replacing) WaitEtcdGate(_ context.Context, in etcdact.EtcdGateInput) (etcdact.EtcdGateResult, error) {

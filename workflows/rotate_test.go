@@ -20,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -143,7 +144,7 @@ func (r *rotating) ProveRotation(_ context.Context, in rotateact.ProveRotationIn
 }
 
 func (r *rotating) RestartClients(_ context.Context, in rotateact.RestartClientsInput) (rotateact.RestartClientsResult, error) {
-	return rotateact.RestartClientsResult{Workloads: []cluster.WorkloadRef{{Kind: "DaemonSet", Namespace: "kube-system", Name: string(in.Tier)}}},
+	return rotateact.RestartClientsResult{Workloads: []live.WorkloadRef{{Kind: "DaemonSet", Namespace: "kube-system", Name: string(in.Tier)}}},
 		r.did("restart " + string(in.Tier))
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -20,7 +21,7 @@ import (
 var someObjects = wire.SyncBootstrapResult{
 	Node: "demo-cp-00", Changed: []string{"DaemonSet kube-system/kube-proxy"}, Unchanged: 20,
 	Kept: []string{"Deployment kube-system/coredns: spec.replicas: set by kubectl"}, Left: []string{"ConfigMap kube-system/old"},
-	Workloads: []cluster.WorkloadRef{{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}},
+	Workloads: []live.WorkloadRef{{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}},
 }
 
 const rollout = "rollout [DaemonSet kube-system/kube-proxy] "
@@ -29,7 +30,7 @@ const rollout = "rollout [DaemonSet kube-system/kube-proxy] "
 // has changed since.
 func TestUpgradeSyncsBootstrapManifests(t *testing.T) {
 	f := newFleet(3, 2, v13, v14)
-	f.synced, f.diff.Bootstrap = someObjects, []cluster.ObjectChange{{Kind: "DaemonSet", Name: "kube-proxy", Change: cluster.ChangeChanged}}
+	f.synced, f.diff.Bootstrap = someObjects, []live.ObjectChange{{Kind: "DaemonSet", Name: "kube-proxy", Change: live.ChangeChanged}}
 	out, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -216,7 +217,7 @@ func TestUpgradeBlocksAtARollout(t *testing.T) {
 // A plan lists the objects that manifests would change, and changes nothing. If the comparison fails, the
 // plan has a warning.
 func TestUpgradePlanListsManifests(t *testing.T) {
-	proxy := cluster.ObjectChange{Kind: "DaemonSet", Name: "kube-proxy", Change: cluster.ChangeChanged, Fields: []string{"image"}}
+	proxy := live.ObjectChange{Kind: "DaemonSet", Name: "kube-proxy", Change: live.ChangeChanged, Fields: []string{"image"}}
 	for _, tc := range []struct {
 		name, message, warning string
 		to                     plan.Versions
@@ -230,7 +231,7 @@ func TestUpgradePlanListsManifests(t *testing.T) {
 		},
 	} {
 		f := newFleet(3, 1, v13, tc.to)
-		f.diff.Bootstrap, f.synced = []cluster.ObjectChange{proxy}, someObjects
+		f.diff.Bootstrap, f.synced = []live.ObjectChange{proxy}, someObjects
 		f.refuse = func(_, _ string, _ int) error { return tc.err }
 		out, err := f.run(t, api.UpgradeInput{Cluster: "demo", PlanOnly: true}, nil)
 		if err != nil || !strings.Contains(out.Message, tc.message) || len(f.log) != 0 {

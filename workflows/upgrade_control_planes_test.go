@@ -22,6 +22,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -198,7 +199,7 @@ func (p *planesFleet) UpdateRecord(ctx context.Context, in activities.RecordChan
 	return p.record, err
 }
 
-func (p *planesFleet) WaitMachineAPI(_ context.Context, in activities.WaitMachineAPIInput) (out cluster.NodeProbe, err error) {
+func (p *planesFleet) WaitMachineAPI(_ context.Context, in activities.WaitMachineAPIInput) (out live.NodeProbe, err error) {
 	return out, p.do("answers "+in.Node.Name, func() error { return nil })
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -83,7 +84,7 @@ func TestRevertEndsWithItsGates(t *testing.T) {
 				f.to.Schematic, f.configured = "former", func() bool { return false }
 			}
 			f.wanted = func(s *cluster.Spec) { s.Manifests = []cluster.Manifest{{Name: "shop"}} }
-			f.synced = wire.SyncBootstrapResult{Changed: []string{"kube-proxy"}, Workloads: []cluster.WorkloadRef{{Name: "kube-proxy"}}}
+			f.synced = wire.SyncBootstrapResult{Changed: []string{"kube-proxy"}, Workloads: []live.WorkloadRef{{Name: "kube-proxy"}}}
 			f.gates = func(in kubeact.GatesInput) error {
 				if len(in.Gates) > 0 && f.index("manifest shop") < 0 {
 					return fault.New(fault.NotYet, "wait for health gates", "gate shop")

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -149,7 +150,7 @@ func TestPruneAddons(t *testing.T) {
 	s.Bodies["old@o1"], s.Bodies["m0@s0"] = "old cni", "former manifest"
 	s.Rec.Former.Addons = []cluster.FormerAddon{formerAddon("cni", "cni", fixture.Source("old", "o1")), formerAddon("db", "", fixture.Source("db", "o2"))}
 	s.Rec.Former.Manifests = []cluster.Manifest{{Name: "ccm", Source: fixture.Source("m0", "s0")}}
-	s.Left = []cluster.ObjectChange{{Kind: "ConfigMap", Namespace: "a", Name: "gone", Change: cluster.ChangeDeleted}}
+	s.Left = []live.ObjectChange{{Kind: "ConfigMap", Namespace: "a", Name: "gone", Change: live.ChangeDeleted}}
 	u := activitiesOf(s)
 	out, err := fixture.Act(t, u.PruneAddons, PruneAddonsInput{Ref: fixture.Ref, Names: []string{"cni"}})
 	fixture.WantType(t, err, "")

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -176,7 +177,7 @@ func APIsOfOthers(all []cluster.Addon, own cluster.Addon) (out []string) {
 	return out
 }
 
-func (i *installation) install(ctx context.Context, a cluster.Addon, o cluster.ReleaseOptions, hook func(string)) ([]cluster.ObjectChange, error) {
+func (i *installation) install(ctx context.Context, a cluster.Addon, o cluster.ReleaseOptions, hook func(string)) ([]live.ObjectChange, error) {
 	r, err := ReadRelease(ctx, i.Store, i.rec, i.rec.Spec, a)
 	if err != nil {
 		return nil, err
@@ -189,7 +190,7 @@ func (i *installation) install(ctx context.Context, a cluster.Addon, o cluster.R
 type helmCall struct {
 	hook         atomic.Value
 	hooked, done chan struct{}
-	changes      []cluster.ObjectChange
+	changes      []live.ObjectChange
 	err          error
 }
 

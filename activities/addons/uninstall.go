@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // PruneAddonsInput names addons.
@@ -99,7 +100,7 @@ func FormerRelease(ctx context.Context, store activities.Store, rec cluster.Reco
 func (ad *Addons) uninstall(
 	ctx context.Context, api activities.KubeAPI, rec cluster.Record, f cluster.FormerAddon, r cluster.Release, shares int, out *wire.PruneManifestsResult,
 ) error {
-	var changes []cluster.ObjectChange
+	var changes []live.ObjectChange
 	if r.Namespace != "" {
 		if end, limited := ctx.Deadline(); limited {
 			var cancel context.CancelFunc
@@ -121,7 +122,7 @@ func (ad *Addons) uninstall(
 	if f.Ref != "" { // what no release has taken over: hooks, or all objects
 		pruned, err := manifestact.PruneObjects(ctx, ad.Store, api, rec, []cluster.Manifest{f.Manifest})
 		if f.StaysIn(rec.Spec) || len(changes) > 0 {
-			pruned = slices.DeleteFunc(pruned, func(c cluster.ObjectChange) bool { return c.Why != "" && c.Change != cluster.ChangeTerminating })
+			pruned = slices.DeleteFunc(pruned, func(c live.ObjectChange) bool { return c.Why != "" && c.Change != live.ChangeTerminating })
 		}
 		if changes = append(changes, pruned...); err != nil {
 			return err
@@ -133,7 +134,7 @@ func (ad *Addons) uninstall(
 }
 
 // terminating is the problem of an addon whose deleted objects are not gone. It is only for the result of a run: another one could not help.
-func terminating(addon string, changes []cluster.ObjectChange) []wire.AddonProblem {
+func terminating(addon string, changes []live.ObjectChange) []wire.AddonProblem {
 	names := wire.TerminatingOf(changes)
 	if len(names) == 0 {
 		return nil

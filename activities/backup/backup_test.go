@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -27,7 +28,7 @@ func TestTakeBackup(t *testing.T) {
 		want       fault.Kind
 	}{
 		"a follower":         {set: func(*fixture.Cluster) {}, from: "demo-cp-1"}, // the second one leads
-		"the other follower": {set: func(s *fixture.Cluster) { s.Alarms(cluster.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: 1}) }, from: "demo-cp-3"},
+		"the other follower": {set: func(s *fixture.Cluster) { s.Alarms(live.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: 1}) }, from: "demo-cp-3"},
 		"the leader": {set: func(s *fixture.Cluster) {
 			s.Nodes["192.0.2.1"].Err, s.Nodes["192.0.2.3"].Etcd.Learner = silent, true
 		}, from: "demo-cp-2"},

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -72,7 +73,7 @@ func TestRestoreEtcd(t *testing.T) {
 			words: []string{"demo-cp-1 has an etcd leader", "does not overwrite a working cluster"},
 		},
 		{name: "a peer runs etcd without a leader", set: func(s *fixture.Cluster, _ *RestoreEtcdInput) {
-			s.Nodes["192.0.2.51"].Etcd = cluster.EtcdHealth{Running: true, MemberID: 5}
+			s.Nodes["192.0.2.51"].Etcd = live.EtcdHealth{Running: true, MemberID: 5}
 		}, want: fault.Unsafe, words: []string{"demo-cp-n2, it is not true that"}},
 		{
 			name: "a network split hides a peer", set: func(s *fixture.Cluster, in *RestoreEtcdInput) { s.Silent(in.Peers[1]) }, want: fault.Unavailable,

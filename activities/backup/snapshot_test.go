@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -49,7 +50,7 @@ func TestStoreSnapshot(t *testing.T) {
 		}, "", fault.Unavailable},
 		"etcd runs nowhere": {func(s *fixture.Cluster) {
 			for _, n := range s.Nodes {
-				n.Etcd = cluster.EtcdHealth{}
+				n.Etcd = live.EtcdHealth{}
 			}
 		}, "", fault.Unavailable},
 	} {

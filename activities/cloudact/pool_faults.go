@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // FindMachineFaultsInput names a node of a cluster on a pool.
@@ -17,14 +18,14 @@ type FindMachineFaultsInput struct {
 }
 
 // FindMachineFaults returns the faults that a node reports; none if it does not answer. It only reads.
-func (c *Cloud) FindMachineFaults(ctx context.Context, in FindMachineFaultsInput) ([]cluster.MachineFault, error) {
+func (c *Cloud) FindMachineFaults(ctx context.Context, in FindMachineFaultsInput) ([]live.MachineFault, error) {
 	defer attempt.Heartbeat(ctx, "reading "+in.Node)()
 	found, err := MachineFaults(ctx, c.Clouds, in.Cloud, in.Ref, []string{in.Node})
 	return found[in.Node], err
 }
 
 // MachineFaults is cloud.Pool.Faults. A cloud has none.
-func MachineFaults(ctx context.Context, clouds activities.Clouds, c cluster.Cloud, ref cluster.Ref, nodes []string) (map[string][]cluster.MachineFault, error) {
+func MachineFaults(ctx context.Context, clouds activities.Clouds, c cluster.Cloud, ref cluster.Ref, nodes []string) (map[string][]live.MachineFault, error) {
 	if !c.HasPool() {
 		return nil, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -130,14 +131,14 @@ func (d *Datastore) WaitKine(ctx context.Context, in WaitKineInput) error {
 }
 
 // podLacks says why the mirror pod of a node is not the wanted one, or is not ready.
-func podLacks(ctx context.Context, api activities.KubeAPI, node string, want cluster.SystemPod) (string, error) {
+func podLacks(ctx context.Context, api activities.KubeAPI, node string, want live.SystemPod) (string, error) {
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	pods, err := api.SystemPods(ctx, node)
 	if err != nil {
 		return "", err
 	}
-	i := slices.IndexFunc(pods, func(p cluster.SystemPod) bool { return p.Static && p.Of == want.Of })
+	i := slices.IndexFunc(pods, func(p live.SystemPod) bool { return p.Static && p.Of == want.Of })
 	if i < 0 {
 		return "it has no pod " + want.Of, nil
 	}

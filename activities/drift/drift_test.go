@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -122,16 +123,16 @@ func TestCompareCloud(t *testing.T) {
 // driftedKube answers comparisons of manifests by their names.
 type driftedKube struct {
 	fixture.Kube
-	changes map[string][]cluster.ObjectChange
+	changes map[string][]live.ObjectChange
 }
 
 func (k driftedKube) Open(context.Context, cluster.Record, secrets.Value, string) (activities.KubeAPI, error) {
 	return k, nil
 }
 
-func (k driftedKube) DiffManifests(_ context.Context, name string, manifest []byte) ([]cluster.ObjectChange, error) {
+func (k driftedKube) DiffManifests(_ context.Context, name string, manifest []byte) ([]live.ObjectChange, error) {
 	if name == "secrets" && strings.Contains(string(manifest), `"gone"`) {
-		return []cluster.ObjectChange{{Change: cluster.ChangeCreated}}, nil
+		return []live.ObjectChange{{Change: live.ChangeCreated}}, nil
 	}
 	if changes, ok := k.changes[name]; ok {
 		return changes, nil
@@ -143,15 +144,15 @@ func TestCompareObjects(t *testing.T) {
 	s := fixture.New()
 	s.Rec.Spec.NodeGroups[0].Labels = map[string]string{"a": "b"}
 	s.ObjectsOf["demo-worker-1"].Labels = map[string]string{"a": "b"}
-	s.ObjectsOf["by-hand"] = &cluster.KubeNode{Name: "by-hand"}
+	s.ObjectsOf["by-hand"] = &live.KubeNode{Name: "by-hand"}
 	s.Rec.Spec.Secrets = []cluster.KubeSecret{
 		{Namespace: "x", Name: "token", Key: "k", From: "env:A"}, {Namespace: "x", Name: "gone", Key: "k", From: "env:REMOVED"},
 	}
 	s.Values = map[secrets.Ref]string{"env:A": fixture.Canary}
-	changed := cluster.ObjectChange{Kind: "Deployment", Namespace: "x", Name: "web", Change: cluster.ChangeChanged, Fields: []string{"spec.replicas"}}
-	kube := driftedKube{fixture.Kube{Cluster: s}, map[string][]cluster.ObjectChange{
-		"cni":     {changed, {Kind: "ConfigMap", Name: "same", Change: cluster.ChangeUnchanged}},
-		"secrets": {{Change: cluster.ChangeChanged, Fields: []string{"data.k"}}},
+	changed := live.ObjectChange{Kind: "Deployment", Namespace: "x", Name: "web", Change: live.ChangeChanged, Fields: []string{"spec.replicas"}}
+	kube := driftedKube{fixture.Kube{Cluster: s}, map[string][]live.ObjectChange{
+		"cni":     {changed, {Kind: "ConfigMap", Name: "same", Change: live.ChangeUnchanged}},
+		"secrets": {{Change: live.ChangeChanged, Fields: []string{"data.k"}}},
 	}}
 	u := activitiesOf(s)
 	u.Clients.Kube = kube

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 )
@@ -113,7 +114,7 @@ func (c *objectComparison) manifest(ctx context.Context, m cluster.Manifest) {
 
 // addon is manifest for the release of an addon.
 func (c *objectComparison) addon(ctx context.Context, a cluster.Addon) {
-	var changes []cluster.ObjectChange
+	var changes []live.ObjectChange
 	r, err := addons.ReadRelease(ctx, c.Store, c.rec, c.rec.Spec, a)
 	if err == nil {
 		changes, err = c.api.CompareRelease(ctx, r)
@@ -125,14 +126,14 @@ func (c *objectComparison) addon(ctx context.Context, a cluster.Addon) {
 }
 
 // objects adds the objects that would be created or changed. Controllers set fields, and delete Jobs and Pods that have ended.
-func (c *objectComparison) objects(of string, base driftplan.Difference, changes []cluster.ObjectChange) {
+func (c *objectComparison) objects(of string, base driftplan.Difference, changes []live.ObjectChange) {
 	for _, o := range changes {
 		d := base
 		d.Where = of + o.String()
 		switch o.Change {
-		case cluster.ChangeCreated:
+		case live.ChangeCreated:
 			d.What, d.Tolerated, d.Manifest = "is missing", cluster.RunsOnce(o.Kind), ""
-		case cluster.ChangeChanged:
+		case live.ChangeChanged:
 			d.What, d.Tolerated = "differs in "+strings.Join(wire.FirstOf(o.Fields, wire.ShownFields), ", "), true
 		default:
 			continue
@@ -171,12 +172,12 @@ func (c *objectComparison) secret(ctx context.Context, s cluster.KubeSecret) {
 	}
 	for _, o := range changes {
 		d := driftplan.Difference{Where: "Secret " + s.Namespace + "/" + s.Name, What: "is missing", Remedy: driftplan.RemedyReapply, Check: plan.CheckSecrets}
-		if o.Change == cluster.ChangeChanged {
+		if o.Change == live.ChangeChanged {
 			d.What, d.Tolerated = "has another value of "+s.Key, true
 		}
 		// A manifest may have other fields of the same Secret.
 		ofKey := slices.ContainsFunc(o.Fields, func(f string) bool { return f == "data" || f == "data."+s.Key || f == "data["+s.Key+"]" })
-		if o.Change == cluster.ChangeCreated || o.Change == cluster.ChangeChanged && ofKey {
+		if o.Change == live.ChangeCreated || o.Change == live.ChangeChanged && ofKey {
 			c.add(d)
 		}
 	}
@@ -197,7 +198,7 @@ func (c *objectComparison) bootstrap(ctx context.Context, in CompareObjectsInput
 	if node == "" {
 		return // the nodes differ, which is listed
 	}
-	changes, err := c.api.Bootstrap(ctx, manifest.Reveal(), cluster.BootstrapOptions{DryRun: true})
+	changes, err := c.api.Bootstrap(ctx, manifest.Reveal(), live.BootstrapOptions{DryRun: true})
 	if err != nil {
 		c.unknown(what, err)
 	}

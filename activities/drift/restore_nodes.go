@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 )
 
@@ -77,7 +78,7 @@ type restoration struct {
 	taints            []cluster.Taint
 }
 
-func (r restoration) apply(ctx context.Context, api activities.KubeAPI, n cluster.KubeNode) error {
+func (r restoration) apply(ctx context.Context, api activities.KubeAPI, n live.KubeNode) error {
 	if r.uncordon {
 		if err := api.UncordonNode(ctx, n.Name); err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -35,7 +36,7 @@ type Etcd struct {
 type EtcdState struct {
 	// Seen has the answers of nodes that run etcd, Silent the reason why each of the others
 	// does not run it or does not answer.
-	Seen   map[string]cluster.EtcdHealth
+	Seen   map[string]live.EtcdHealth
 	Silent map[string]string
 	// down are the nodes that answer and do not run etcd. On failed ones Talos has stopped
 	// trying to start it.
@@ -60,7 +61,7 @@ func ReadEtcd(ctx context.Context, m activities.Machines, bundle secrets.Value, 
 	if err := ctx.Err(); err != nil {
 		return EtcdState{}, err
 	}
-	v := EtcdState{Seen: map[string]cluster.EtcdHealth{}, Silent: map[string]string{}}
+	v := EtcdState{Seen: map[string]live.EtcdHealth{}, Silent: map[string]string{}}
 	for i, t := range nodes {
 		if other := otherMember(healths[i], t); errs[i] == nil && other != "" {
 			errs[i] = activities.Unidentified(t.Node, other)
@@ -94,8 +95,8 @@ func (v EtcdState) IsDown(name string) bool { return slices.Contains(v.down, nam
 
 // AskEtcd asks all control planes for the health of etcd, and returns an answer or an error for
 // each. A learner gets the lists of a voter that knows it, so that its answer identifies it, too.
-func AskEtcd(ctx context.Context, m activities.Machines, bundle secrets.Value, nodes []wire.UpgradeTarget) ([]cluster.EtcdHealth, []error) {
-	healths, errs := make([]cluster.EtcdHealth, len(nodes)), make([]error, len(nodes))
+func AskEtcd(ctx context.Context, m activities.Machines, bundle secrets.Value, nodes []wire.UpgradeTarget) ([]live.EtcdHealth, []error) {
+	healths, errs := make([]live.EtcdHealth, len(nodes)), make([]error, len(nodes))
 	_ = attempt.Each(nodes, func(i int, t wire.UpgradeTarget) error {
 		healths[i], errs[i] = MemberHealth(ctx, m, bundle, t)
 		return nil
@@ -221,7 +222,7 @@ func (e *Etcd) WaitEtcd(ctx context.Context, in WaitEtcdInput) (EtcdView, error)
 			return "", err
 		}
 		rebooted = append(rebooted, nodes[i].Node.Name)
-		err := e.Machines.Reboot(ctx, bundle, nodes[i].Node.Address, cluster.RebootDefault)
+		err := e.Machines.Reboot(ctx, bundle, nodes[i].Node.Address, live.RebootDefault)
 		if fault.Is(err, fault.Ambiguous) {
 			err = nil // the next check shows whether it reboots
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -36,7 +37,7 @@ func (v EtcdState) isCorrupt(node string) bool {
 // isBlamed reports whether the member on a node answers, and a CORRUPT alarm names it. NOSPACE only names the member that has noticed it.
 func (v EtcdState) isBlamed(node string) bool {
 	own, answers := v.Seen[node]
-	return answers && slices.Contains(v.Seen[v.alarmed].Alarms, cluster.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: own.MemberID})
+	return answers && slices.Contains(v.Seen[v.alarmed].Alarms, live.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: own.MemberID})
 }
 
 // readDisarming is ReadEtcd for activities that change etcd or wait for it. It disarms the alarms of removed members, which etcd keeps, so that

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -22,11 +23,11 @@ type beginners struct {
 	begun               []string
 }
 
-func (b *beginners) Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error) {
+func (b *beginners) Facts(ctx context.Context, bundle secrets.Value, address string) (live.NodeFacts, error) {
 	return b.fixture.Facts(ctx, bundle, address)
 }
 
-func (b *beginners) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
+func (b *beginners) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (live.EtcdHealth, error) {
 	return b.fixture.EtcdHealth(ctx, bundle, address)
 }
 
@@ -36,7 +37,7 @@ func (b *beginners) Bootstrap(_ context.Context, _ secrets.Value, address string
 }
 
 func TestBootstrapEtcd(t *testing.T) {
-	running := cluster.EtcdHealth{Running: true, MemberID: 9, Leader: 9}
+	running := live.EtcdHealth{Running: true, MemberID: 9, Leader: 9}
 	for _, tc := range []struct {
 		name  string
 		set   func(*fixture.Cluster, *etcdact.BootstrapEtcdInput)
@@ -105,20 +106,20 @@ type latecomers struct {
 	rebooted            []string
 }
 
-func (l *latecomers) Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error) {
+func (l *latecomers) Facts(ctx context.Context, bundle secrets.Value, address string) (live.NodeFacts, error) {
 	return l.fixture.Facts(ctx, bundle, address)
 }
 
-func (l *latecomers) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
+func (l *latecomers) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (live.EtcdHealth, error) {
 	if address == fixture.Planes[2].Node.Address && len(l.rebooted) == 0 {
-		return cluster.EtcdHealth{Service: etcdact.EtcdFailed}, nil
+		return live.EtcdHealth{Service: etcdact.EtcdFailed}, nil
 	}
 	h, err := l.fixture.EtcdHealth(ctx, bundle, address)
 	h.Service = "Running"
 	return h, err
 }
 
-func (l *latecomers) Reboot(_ context.Context, _ secrets.Value, address string, _ cluster.RebootMode) error {
+func (l *latecomers) Reboot(_ context.Context, _ secrets.Value, address string, _ live.RebootMode) error {
 	l.rebooted = append(l.rebooted, address)
 	return fault.New(fault.Ambiguous, "reboot", "the answer was lost")
 }

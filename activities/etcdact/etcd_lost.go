@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -186,7 +187,7 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 }
 
 // judge notes what the answer at the address of a control plane says.
-func (p *etcdPlane) judge(h cluster.EtcdHealth, retaken, corruptIsLost bool) {
+func (p *etcdPlane) judge(h live.EtcdHealth, retaken, corruptIsLost bool) {
 	switch name := p.Node.Name; {
 	case !h.Running:
 		p.lost, p.says = fault.Yes, name+" reports that etcd is not running"
@@ -199,7 +200,7 @@ func (p *etcdPlane) judge(h cluster.EtcdHealth, retaken, corruptIsLost bool) {
 	default:
 		p.lost, p.says = fault.No, name+" has an etcd leader"
 	}
-	if i := slices.IndexFunc(h.Members, func(m cluster.EtcdMember) bool { return h.IsCorrupt(m.ID) }); i >= 0 {
+	if i := slices.IndexFunc(h.Members, func(m live.EtcdMember) bool { return h.IsCorrupt(m.ID) }); i >= 0 {
 		p.replace = h.Members[i].Name
 	}
 }
@@ -219,7 +220,7 @@ func (e *Etcd) retaken(ctx context.Context, rec cluster.Record, nodes []wire.Upg
 
 // otherMember returns the name of the member of etcd that has answered, if that is not the node that was asked: a replacement may
 // have got its address.
-func otherMember(h cluster.EtcdHealth, t wire.UpgradeTarget) string {
+func otherMember(h live.EtcdHealth, t wire.UpgradeTarget) string {
 	if m, _ := h.Member(h.MemberID); m.Name != t.Node.Name {
 		return m.Name
 	}

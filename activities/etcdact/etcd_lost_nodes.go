@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // DeleteLostNodesInput names a restored cluster.
@@ -67,7 +68,7 @@ func (e *Etcd) deleteLost(ctx context.Context, ref cluster.Ref, out *DeleteLostN
 			continue
 		}
 		ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
-		err := api.DeleteNode(ctx, cluster.NodeID{Name: n.Name})
+		err := api.DeleteNode(ctx, live.NodeID{Name: n.Name})
 		cancel()
 		if err != nil {
 			return nil, err

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities/etcdact"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -18,7 +18,7 @@ func TestDeleteLostNodes(t *testing.T) {
 	s := fixture.New()
 	s.Machines = s.Machines[3:]
 	s.ObjectsOf["demo-cp-2"].Ready = false
-	s.ObjectsOf["own"] = &cluster.KubeNode{Name: "own"}
+	s.ObjectsOf["own"] = &live.KubeNode{Name: "own"}
 	noticed := func(ctx context.Context, in etcdact.DeleteLostNodesInput) (etcdact.DeleteLostNodesResult, error) {
 		time.AfterFunc(100*time.Millisecond, func() {
 			s.Mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -18,7 +19,7 @@ func TestProveEtcdLost(t *testing.T) {
 	lost := func(s *fixture.Cluster) {
 		s.Stopped(fixture.Planes[0])
 		s.Lead(0)
-		s.Nodes["192.0.2.3"].Etcd = cluster.EtcdHealth{}
+		s.Nodes["192.0.2.3"].Etcd = live.EtcdHealth{}
 	}
 	for _, tc := range []struct {
 		name        string
@@ -58,7 +59,7 @@ func TestProveEtcdLost(t *testing.T) {
 		{
 			name: "a person does not know that one leads", unreachable: true, set: func(s *fixture.Cluster) {
 				s.Silent(fixture.Planes[1])
-				s.Nodes["192.0.2.3"].Etcd = cluster.EtcdHealth{Running: true, MemberID: 3, Leader: 2}
+				s.Nodes["192.0.2.3"].Etcd = live.EtcdHealth{Running: true, MemberID: 3, Leader: 2}
 			},
 			want: fault.Unsafe, words: []string{"Etcd works"},
 		},
@@ -85,7 +86,7 @@ func TestProveEtcdLost(t *testing.T) {
 			s.Rec.BootstrapMachine = "n1"
 			s.Nodes["192.0.2.1"] = &fixture.Node{
 				Name: "demo-cp-n1",
-				Etcd: cluster.EtcdHealth{Running: true, MemberID: 9, Leader: 9, Members: []cluster.EtcdMember{{ID: 9, Name: "demo-cp-n1"}}},
+				Etcd: live.EtcdHealth{Running: true, MemberID: 9, Leader: 9, Members: []live.EtcdMember{{ID: 9, Name: "demo-cp-n1"}}},
 			}
 		}},
 		{
@@ -94,7 +95,7 @@ func TestProveEtcdLost(t *testing.T) {
 				s.Silent(fixture.Planes[1])
 				s.Nodes["192.0.2.1"] = &fixture.Node{
 					Name: "demo-cp-9",
-					Etcd: cluster.EtcdHealth{Running: true, MemberID: 9, Leader: 9, Members: []cluster.EtcdMember{{ID: 9, Name: "demo-cp-9"}}},
+					Etcd: live.EtcdHealth{Running: true, MemberID: 9, Leader: 9, Members: []live.EtcdMember{{ID: 9, Name: "demo-cp-9"}}},
 				}
 			},
 			want: fault.Unsafe, words: []string{"Etcd works"},
@@ -166,7 +167,7 @@ func proveLost(t *testing.T, u *fixture.Activities, in etcdact.EtcdLossInput) er
 // A corrupt member has a leader only with the vote of one whose data is correct.
 func TestCorruptMemberProvesNoLoss(t *testing.T) {
 	s := fixture.New()
-	s.Alarms(cluster.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: 1})
+	s.Alarms(live.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: 1})
 	s.Silent(fixture.Planes[1])
 	s.Silent(fixture.Planes[2])
 	s.APIReady = false

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -143,7 +144,7 @@ func (e *Etcd) whileSpared(ctx context.Context, in RemoveEtcdMemberInput, step f
 }
 
 // MemberHealth asks one control plane for the health of etcd.
-func MemberHealth(ctx context.Context, m activities.Machines, bundle secrets.Value, t wire.UpgradeTarget) (cluster.EtcdHealth, error) {
+func MemberHealth(ctx context.Context, m activities.Machines, bundle secrets.Value, t wire.UpgradeTarget) (live.EtcdHealth, error) {
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	return m.EtcdHealth(ctx, bundle, t.Node.Address)
@@ -217,7 +218,7 @@ func (v EtcdState) peer(name string) (peer string, id uint64, found bool) {
 
 // NameMembers gives members that have never started the name of the one node with their address. Talos adds
 // a member before it starts etcd, and one that is left keeps all other nodes from joining.
-func NameMembers(members []cluster.EtcdMember, nodes []wire.UpgradeTarget) {
+func NameMembers(members []live.EtcdMember, nodes []wire.UpgradeTarget) {
 	for i, m := range members {
 		if m.Name != "" || m.Address == "" {
 			continue

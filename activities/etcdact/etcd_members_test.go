@@ -8,7 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -65,7 +65,7 @@ func TestRemoveMemberThatNeverStarted(t *testing.T) {
 			nodes[3].Node.Private, nodes[0].Node.Private = "10.0.0.4", tc.shared
 			for _, p := range fixture.Planes {
 				n := s.Nodes[p.Node.Address]
-				n.Etcd.Members = append(slices.Clone(n.Etcd.Members), cluster.EtcdMember{ID: 44, Address: tc.address, Learner: true})
+				n.Etcd.Members = append(slices.Clone(n.Etcd.Members), live.EtcdMember{ID: 44, Address: tc.address, Learner: true})
 			}
 			fixture.WantType(t,
 				fixture.Do(t, s.Activities().RemoveEtcdMember, etcdact.RemoveEtcdMemberInput{Ref: fixture.Ref, Nodes: nodes, Name: "demo-cp-4"}), tc.want)
@@ -110,7 +110,7 @@ func TestRemoveEtcdMember(t *testing.T) {
 		calls  map[string]int
 	}{
 		{name: "dead", set: func(s *fixture.Cluster) { s.Silent(fixture.Planes[0]) }, calls: map[string]int{"remove 1 192.0.2.2": 1, "leave": 0}},
-		{name: "stopped", set: func(s *fixture.Cluster) { s.Nodes["192.0.2.1"].Etcd = cluster.EtcdHealth{} }, calls: map[string]int{"remove 1 192.0.2.2": 1}},
+		{name: "stopped", set: func(s *fixture.Cluster) { s.Nodes["192.0.2.1"].Etcd = live.EtcdHealth{} }, calls: map[string]int{"remove 1 192.0.2.2": 1}},
 		{name: "alive", calls: map[string]int{"leave 192.0.2.1": 1, "remove": 0}},
 		{name: "gone already", set: func(s *fixture.Cluster) {
 			s.Silent(fixture.Planes[0])
@@ -130,7 +130,7 @@ func TestRemoveEtcdMember(t *testing.T) {
 			}
 		}, calls: map[string]int{"remove": 1}},
 		{name: "it crashes again and again, and has just connected", set: func(s *fixture.Cluster) {
-			s.Nodes["192.0.2.1"].Etcd = cluster.EtcdHealth{}
+			s.Nodes["192.0.2.1"].Etcd = live.EtcdHealth{}
 			refusals := 2
 			s.Hook = func(method, _ string, after bool) error {
 				if !strings.HasPrefix(method, "remove") || after || refusals == 0 {

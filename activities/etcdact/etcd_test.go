@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -27,7 +28,7 @@ func TestWaitEtcdGate(t *testing.T) {
 		}, set: func(s *fixture.Cluster) { s.Silent(fixture.Planes[0]) }},
 		{
 			name: "a stopped one leaves", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1"},
-			set: func(s *fixture.Cluster) { s.Nodes["192.0.2.1"].Etcd = cluster.EtcdHealth{} },
+			set: func(s *fixture.Cluster) { s.Nodes["192.0.2.1"].Etcd = live.EtcdHealth{} },
 		},
 		{
 			name: "its own errors do not count", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1"},
@@ -40,7 +41,7 @@ func TestWaitEtcdGate(t *testing.T) {
 		},
 		{
 			name: "peer without etcd", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1"},
-			set:  func(s *fixture.Cluster) { s.Nodes["192.0.2.3"].Etcd = cluster.EtcdHealth{} },
+			set:  func(s *fixture.Cluster) { s.Nodes["192.0.2.3"].Etcd = live.EtcdHealth{} },
 			want: fault.NotYet, words: []string{"demo-cp-3: etcd does not run there"},
 		},
 		{
@@ -56,14 +57,14 @@ func TestWaitEtcdGate(t *testing.T) {
 		{name: "learner", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1"}, set: func(s *fixture.Cluster) {
 			for _, n := range s.Nodes {
 				if n.Etcd.Running {
-					n.Etcd.Members = append([]cluster.EtcdMember{}, n.Etcd.Members...)
+					n.Etcd.Members = append([]live.EtcdMember{}, n.Etcd.Members...)
 					n.Etcd.Members[2].Learner = true
 				}
 			}
 		}, want: fault.NotYet, words: []string{"learners that do not vote yet: demo-cp-3"}},
 		{name: "alarm", in: etcdact.EtcdGateInput{Nodes: fixture.Planes}, set: func(s *fixture.Cluster) {
 			for _, n := range s.Nodes {
-				n.Etcd.Alarms = []cluster.EtcdAlarm{{Type: cluster.AlarmNoSpace, Member: 1}}
+				n.Etcd.Alarms = []live.EtcdAlarm{{Type: cluster.AlarmNoSpace, Member: 1}}
 			}
 		}, want: fault.NotYet, words: []string{"alarm: NOSPACE on member 1 (demo-cp-1)", "talosctl -n 192.0.2.3 etcd defrag"}},
 		{
@@ -77,7 +78,7 @@ func TestWaitEtcdGate(t *testing.T) {
 		},
 		{name: "another member", in: etcdact.EtcdGateInput{Nodes: fixture.Planes}, set: func(s *fixture.Cluster) {
 			for _, n := range s.Nodes {
-				n.Etcd.Members = append([]cluster.EtcdMember{{ID: 7, Name: "ghost"}}, n.Etcd.Members...)
+				n.Etcd.Members = append([]live.EtcdMember{{ID: 7, Name: "ghost"}}, n.Etcd.Members...)
 			}
 		}, want: fault.NotYet, words: []string{"not control planes of this cluster: ghost"}},
 		{name: "no member", in: etcdact.EtcdGateInput{Nodes: fixture.Planes}, set: func(s *fixture.Cluster) {
@@ -93,11 +94,11 @@ func TestWaitEtcdGate(t *testing.T) {
 			want: fault.NotYet, words: []string{"demo-cp-3 sees voters demo-cp-1, demo-cp-2"},
 		},
 		{name: "one of two stopped ones is repaired", in: broken, set: func(s *fixture.Cluster) {
-			s.Nodes["192.0.2.1"].Etcd, s.Nodes["192.0.2.3"].Etcd, s.Nodes["192.0.2.3"].Facts.Ready = cluster.EtcdHealth{}, cluster.EtcdHealth{}, false
+			s.Nodes["192.0.2.1"].Etcd, s.Nodes["192.0.2.3"].Etcd, s.Nodes["192.0.2.3"].Facts.Ready = live.EtcdHealth{}, live.EtcdHealth{}, false
 		}},
 		{name: "one that is cut off is repaired", in: broken, set: func(s *fixture.Cluster) { s.Nodes["192.0.2.1"].Etcd.Leader = 0 }},
 		{
-			name: "one that quorum needs is not repaired", in: broken, set: func(s *fixture.Cluster) { s.Nodes["192.0.2.3"].Etcd = cluster.EtcdHealth{} },
+			name: "one that quorum needs is not repaired", in: broken, set: func(s *fixture.Cluster) { s.Nodes["192.0.2.3"].Etcd = live.EtcdHealth{} },
 			want: fault.NotYet, words: []string{"demo-cp-3: etcd does not run there"},
 		},
 		{
@@ -126,7 +127,7 @@ func TestWaitEtcdGate(t *testing.T) {
 			name: "rolled back while its etcd is silent", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1", RollsBack: true},
 			set: func(s *fixture.Cluster) {
 				s.Runs("v1.14.1", "3.7.0")
-				s.Nodes["192.0.2.1"].Etcd = cluster.EtcdHealth{}
+				s.Nodes["192.0.2.1"].Etcd = live.EtcdHealth{}
 			}, want: fault.Unsafe, words: []string{"version 3.7"},
 		},
 		{
@@ -168,7 +169,7 @@ func TestForfeitLeadership(t *testing.T) {
 	}{
 		{name: "leader", leaving: fixture.Planes[1], forfeits: 1},
 		{name: "another leads", leaving: fixture.Planes[0]},
-		{name: "runs no etcd", leaving: fixture.Planes[1], set: func(s *fixture.Cluster) { s.Nodes["192.0.2.2"].Etcd = cluster.EtcdHealth{} }},
+		{name: "runs no etcd", leaving: fixture.Planes[1], set: func(s *fixture.Cluster) { s.Nodes["192.0.2.2"].Etcd = live.EtcdHealth{} }},
 		{name: "only member", leaving: fixture.Planes[0], nodes: fixture.Planes[:1], set: func(s *fixture.Cluster) {
 			n := s.Nodes["192.0.2.1"]
 			n.Etcd.Members, n.Etcd.Leader = n.Etcd.Members[:1], 1

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // DrainNodeInput names a node whose machine will be deleted.
@@ -48,8 +49,8 @@ func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, e
 	if in.Kube.None {
 		return DrainResult{}, nil
 	}
-	d := cluster.Drain{
-		Node: cluster.NodeID{Name: in.Name, Machines: in.Machines}, ID: cmp.Or(in.ID, activity.GetInfo(ctx).WorkflowExecution.RunID), Final: true,
+	d := live.Drain{
+		Node: live.NodeID{Name: in.Name, Machines: in.Machines}, ID: cmp.Or(in.ID, activity.GetInfo(ctx).WorkflowExecution.RunID), Final: true,
 	}
 	out, err := k.drain(ctx, in.Kube, d, drainExtras{replacement: in.Replacement}, func(recorded cluster.Record) cluster.DrainOptions {
 		return in.Drain.Over(recorded.DrainOf(in.Group)).Options()
@@ -72,7 +73,7 @@ type DrainForWorkInput struct {
 // DrainForWork is DrainNode before maintenance. If the kubelet does not answer, pods count as running.
 // Errors: NotYet as of DrainNode; Invalid, at once, when the options forbid to evict some pods.
 func (k *Kube) DrainForWork(ctx context.Context, in DrainForWorkInput) (DrainResult, error) {
-	d := cluster.Drain{Node: cluster.NodeID{Name: in.Target.Node.Name}, ID: activity.GetInfo(ctx).WorkflowExecution.RunID}
+	d := live.Drain{Node: live.NodeID{Name: in.Target.Node.Name}, ID: activity.GetInfo(ctx).WorkflowExecution.RunID}
 	if len(in.Options.Taints) > 0 {
 		d.ID += "/taints" // the same run may drain the whole node later
 	}
@@ -91,7 +92,7 @@ type drainExtras struct {
 // drain requests evictions until no pod remains or the node is absent, and waits for volumes as long as volumesTimeout and the
 // activity's time allow. The options are chosen anew in each round.
 func (k *Kube) drain(
-	ctx context.Context, t wire.KubeTarget, d cluster.Drain, extras drainExtras, options func(recorded cluster.Record) cluster.DrainOptions,
+	ctx context.Context, t wire.KubeTarget, d live.Drain, extras drainExtras, options func(recorded cluster.Record) cluster.DrainOptions,
 ) (DrainResult, error) {
 	var attached []string
 	var terminating bool

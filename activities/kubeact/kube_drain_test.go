@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -22,14 +23,14 @@ import (
 // drainingKube lets a test answer the rounds of a drain.
 type drainingKube struct {
 	fixture.KubeOf
-	round func(cluster.Drain) (cluster.DrainState, error)
+	round func(live.Drain) (live.DrainState, error)
 }
 
 func (k drainingKube) Open(context.Context, cluster.Record, secrets.Value, string) (activities.KubeAPI, error) {
 	return k, nil
 }
 
-func (k drainingKube) DrainRound(_ context.Context, d cluster.Drain) (cluster.DrainState, error) {
+func (k drainingKube) DrainRound(_ context.Context, d live.Drain) (live.DrainState, error) {
 	return k.round(d)
 }
 
@@ -67,14 +68,14 @@ func TestDrainWaitsForVolumes(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					k, begun := (&fixture.Group{}).Kube(), time.Now()
 					k.Timing.Poll = 10 * time.Second
-					k.Clients.Kube = drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
+					k.Clients.Kube = drainingKube{round: func(live.Drain) (live.DrainState, error) {
 						switch since := time.Since(begun); {
 						case since < time.Minute:
-							return cluster.DrainState{Pods: []cluster.RemainingPod{{Name: "db"}}}, nil
+							return live.DrainState{Pods: []live.RemainingPod{{Name: "db"}}}, nil
 						case since < tc.detached:
-							return cluster.DrainState{Volumes: []string{"data"}}, nil
+							return live.DrainState{Volumes: []string{"data"}}, nil
 						}
-						return cluster.DrainState{}, tc.then
+						return live.DrainState{}, tc.then
 					}}
 					var out kubeact.DrainResult
 					fixture.WantType(t, fixture.Execute(t, nil, func(ctx context.Context) (err error) {
@@ -98,11 +99,11 @@ func TestDrainReturnsEarly(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			k, begun := (&fixture.Group{}).Kube(), time.Now()
 			k.Timing.Poll = 10 * time.Second
-			k.Clients.Kube = drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
+			k.Clients.Kube = drainingKube{round: func(live.Drain) (live.DrainState, error) {
 				if since := time.Since(begun); since < 2*time.Minute {
-					return cluster.DrainState{Pods: []cluster.RemainingPod{{Name: "db"}}, Terminating: since >= time.Minute}, nil
+					return live.DrainState{Pods: []live.RemainingPod{{Name: "db"}}, Terminating: since >= time.Minute}, nil
 				}
-				return cluster.DrainState{}, nil
+				return live.DrainState{}, nil
 			}}
 			var out kubeact.DrainResult
 			fixture.WantType(t, fixture.Execute(t, nil, func(ctx context.Context) (err error) {
@@ -120,7 +121,7 @@ func TestDrainReturnsEarly(t *testing.T) {
 func TestDrainsHaveTheirOwnIDs(t *testing.T) {
 	s, ids := &fixture.Group{}, map[string]int{}
 	k := s.Kube()
-	k.Clients.Kube = drainingKube{round: func(d cluster.Drain) (cluster.DrainState, error) { ids[d.ID]++; return cluster.DrainState{}, nil }}
+	k.Clients.Kube = drainingKube{round: func(d live.Drain) (live.DrainState, error) { ids[d.ID]++; return live.DrainState{}, nil }}
 	for range 2 {
 		for _, taints := range [][]cluster.Taint{nil, {{Key: "example.com/db"}}} {
 			_, err := fixture.Act(t, k.DrainForWork,
@@ -153,11 +154,11 @@ func (k replacingKube) HoldNode(_ context.Context, name, holder string, _ bool) 
 func TestDrainHoldsTheReplacementAgain(t *testing.T) {
 	k, rounds, held := (&fixture.Group{}).Kube(), 0, ""
 	k.Clients.Kube = replacingKube{
-		drainingKube: drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
+		drainingKube: drainingKube{round: func(live.Drain) (live.DrainState, error) {
 			if rounds++; rounds > 2 {
-				return cluster.DrainState{}, nil
+				return live.DrainState{}, nil
 			}
-			return cluster.DrainState{Pods: []cluster.RemainingPod{{Name: "db"}}}, nil
+			return live.DrainState{Pods: []live.RemainingPod{{Name: "db"}}}, nil
 		}},
 		hold: func(name, holder string) error {
 			if rounds == 1 {
@@ -184,9 +185,9 @@ func TestRecordKeepsTheDrainOfARemovedGroup(t *testing.T) {
 	forced := func(group string) (force bool) {
 		k := &kubeact.Kube{
 			Timing: fixture.Quick,
-			Clients: &activities.KubeClients{Store: u.Records.Store, Kube: drainingKube{round: func(d cluster.Drain) (cluster.DrainState, error) {
+			Clients: &activities.KubeClients{Store: u.Records.Store, Kube: drainingKube{round: func(d live.Drain) (live.DrainState, error) {
 				force = d.Options.Force
-				return cluster.DrainState{}, nil
+				return live.DrainState{}, nil
 			}}},
 		}
 		_, err := fixture.Act(t, k.DrainNode, kubeact.DrainNodeInput{Kube: wire.KubeTarget{Ref: fixture.Ref}, Name: "n", Group: group})
@@ -208,11 +209,11 @@ func TestRecordKeepsTheDrainOfARemovedGroup(t *testing.T) {
 }
 
 func TestDrainNode(t *testing.T) {
-	web := cluster.RemainingPod{Namespace: "apps", Name: "web", Why: "The disruption budget web needs 2 healthy pods and has 2 currently", Budget: "web"}
-	job := cluster.RemainingPod{Namespace: "apps", Name: "job", Why: "is ending"}
-	many := make([]cluster.RemainingPod, 7)
+	web := live.RemainingPod{Namespace: "apps", Name: "web", Why: "The disruption budget web needs 2 healthy pods and has 2 currently", Budget: "web"}
+	job := live.RemainingPod{Namespace: "apps", Name: "job", Why: "is ending"}
+	many := make([]live.RemainingPod, 7)
 	for i := range many {
-		many[i] = cluster.RemainingPod{Namespace: "a", Name: fmt.Sprint("p", i), Why: "is ending"}
+		many[i] = live.RemainingPod{Namespace: "a", Name: fmt.Sprint("p", i), Why: "is ending"}
 	}
 	for _, tc := range []struct {
 		name  string
@@ -221,13 +222,13 @@ func TestDrainNode(t *testing.T) {
 		want  fault.Kind
 		words []string
 	}{
-		{name: "empties in rounds", s: fixture.Group{Pods: [][]cluster.RemainingPod{{job, web}, {web}, {}}}},
+		{name: "empties in rounds", s: fixture.Group{Pods: [][]live.RemainingPod{{job, web}, {web}, {}}}},
 		{
-			name: "budget holds", s: fixture.Group{Pods: [][]cluster.RemainingPod{{job, web}, {web}}}, want: fault.NotYet,
+			name: "budget holds", s: fixture.Group{Pods: [][]live.RemainingPod{{job, web}, {web}}}, want: fault.NotYet,
 			words: []string{"drain node n", "budget web blocks 1 pod: apps/web: The disruption budget web needs 2", "kubectl -n apps edit pdb web"},
 		},
 		{
-			name: "names a few", s: fixture.Group{Pods: [][]cluster.RemainingPod{many}}, want: fault.NotYet,
+			name: "names a few", s: fixture.Group{Pods: [][]live.RemainingPod{many}}, want: fault.NotYet,
 			words: []string{"7 pods left: a/p0", "and 2 more"},
 		},
 		{name: "node gone", s: fixture.Group{Absent: true}},

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -30,17 +31,17 @@ func TestHoldAndReleaseNode(t *testing.T) {
 }
 
 func TestDrainForWork(t *testing.T) {
-	web := cluster.RemainingPod{Namespace: "apps", Name: "web", Why: "The disruption budget web needs 2 healthy pods and has 2 currently"}
+	web := live.RemainingPod{Namespace: "apps", Name: "web", Why: "The disruption budget web needs 2 healthy pods and has 2 currently"}
 	for _, tc := range []struct {
 		name   string
-		rounds [][]cluster.RemainingPod
+		rounds [][]live.RemainingPod
 		err    error
 		want   fault.Kind
 		words  []string
 	}{
-		{name: "empties in rounds", rounds: [][]cluster.RemainingPod{{web, web}, {web}, {}}},
+		{name: "empties in rounds", rounds: [][]live.RemainingPod{{web, web}, {web}, {}}},
 		{
-			name: "PDB deadlock", rounds: [][]cluster.RemainingPod{{web}}, want: fault.NotYet,
+			name: "PDB deadlock", rounds: [][]live.RemainingPod{{web}}, want: fault.NotYet,
 			words: []string{"drain node demo-worker-1", "apps/web: The disruption budget web"},
 		},
 		{name: "options forbid", err: fault.New(fault.Invalid, "drain", "apps/bare has no controller"), want: fault.Invalid, words: []string{"apps/bare"}},
@@ -73,14 +74,14 @@ func TestWaitComponent(t *testing.T) {
 		words     []string
 	}{
 		{name: "pod", component: "kube-apiserver", set: func(s *fixture.Cluster) {
-			s.Pods["demo-cp-1 kube-apiserver"] = cluster.StaticPod{Version: "v1.36.2", Ready: true}
+			s.Pods["demo-cp-1 kube-apiserver"] = live.StaticPod{Version: "v1.36.2", Ready: true}
 		}},
 		{name: "old pod", component: "kube-apiserver", set: func(s *fixture.Cluster) {
-			s.Pods["demo-cp-1 kube-apiserver"] = cluster.StaticPod{Version: "v1.35.1", Ready: true}
+			s.Pods["demo-cp-1 kube-apiserver"] = live.StaticPod{Version: "v1.35.1", Ready: true}
 		}, want: fault.NotYet, words: []string{"it runs v1.35.1 instead of v1.36.2"}},
 		{
 			name: "pod not ready", component: "kube-scheduler",
-			set:  func(s *fixture.Cluster) { s.Pods["demo-cp-1 kube-scheduler"] = cluster.StaticPod{Version: "v1.36.2"} },
+			set:  func(s *fixture.Cluster) { s.Pods["demo-cp-1 kube-scheduler"] = live.StaticPod{Version: "v1.36.2"} },
 			want: fault.NotYet, words: []string{"not ready"},
 		},
 		{name: "no pod", component: "kube-scheduler", want: fault.NotYet, words: []string{"it has no pod"}},
@@ -88,7 +89,7 @@ func TestWaitComponent(t *testing.T) {
 		{name: "old kubelet", component: "kubelet", want: fault.NotYet, words: []string{"it runs v1.35.1"}},
 		{
 			name: "kubelet not Ready", component: "kubelet", set: func(s *fixture.Cluster) {
-				*s.ObjectsOf["demo-cp-1"] = cluster.KubeNode{Version: "v1.36.2", Reason: "no CNI"}
+				*s.ObjectsOf["demo-cp-1"] = live.KubeNode{Version: "v1.36.2", Reason: "no CNI"}
 			},
 			want: fault.NotYet, words: []string{"not Ready: no CNI"},
 		},

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -90,7 +91,7 @@ func (h *handOver) check(ctx context.Context) (string, error) {
 		switch {
 		case err != nil:
 			return activities.APISilent, err
-		case seen.WasRenewed && !seen.Coordinated && cluster.IsHostOf(seen.Host(), h.in.Leaving):
+		case seen.WasRenewed && !seen.Coordinated && live.IsHostOf(seen.Host(), h.in.Leaving):
 			return h.revoke(ctx, api, component, seen)
 		}
 		return seen.Lacks(ctx, api, component), nil
@@ -98,12 +99,12 @@ func (h *handOver) check(ctx context.Context) (string, error) {
 }
 
 // unproven returns the elections of the other nodes, except where one of them has the Talos and the settings of the leaving node.
-func (h *handOver) unproven(ctx context.Context) (elections map[string]cluster.Election, missing string, err error) {
+func (h *handOver) unproven(ctx context.Context) (elections map[string]live.Election, missing string, err error) {
 	var leaving leaseCandidate
 	if i := slices.IndexFunc(h.in.Nodes, func(t wire.UpgradeTarget) bool { return t.Node.Name == h.in.Leaving }); i >= 0 {
 		leaving, _ = h.candidate(ctx, h.in.Nodes[i]) // without an answer it is like no other
 	}
-	elections, alike := map[string]cluster.Election{}, map[string]bool{}
+	elections, alike := map[string]live.Election{}, map[string]bool{}
 	for _, t := range h.others {
 		c, err := h.candidate(ctx, t)
 		if err != nil {
@@ -114,14 +115,14 @@ func (h *handOver) unproven(ctx context.Context) (elections map[string]cluster.E
 			alike[component] = alike[component] || c.talos == leaving.talos && e == leaving.elections[component]
 		}
 	}
-	maps.DeleteFunc(elections, func(component string, _ cluster.Election) bool { return alike[component] })
+	maps.DeleteFunc(elections, func(component string, _ live.Election) bool { return alike[component] })
 	return elections, "", nil
 }
 
 // leaseCandidate is what decides whether the components of a node can lead. Talos adds flags of its own.
 type leaseCandidate struct {
 	talos     string
-	elections map[string]cluster.Election
+	elections map[string]live.Election
 }
 
 func (h *handOver) candidate(ctx context.Context, t wire.UpgradeTarget) (leaseCandidate, error) {

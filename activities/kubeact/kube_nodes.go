@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Kube acts on the nodes of clusters through their Kubernetes API.
@@ -82,7 +83,7 @@ func (k *Kube) DeleteNode(ctx context.Context, in DeleteNodeInput) error {
 		target.Ref = in.Ref
 	}
 	if err := k.Clients.Node(ctx, target, func(ctx context.Context, api activities.KubeAPI) error {
-		return api.DeleteNode(ctx, cluster.NodeID{Name: in.Name, UID: in.UID, Machines: in.Machines})
+		return api.DeleteNode(ctx, live.NodeID{Name: in.Name, UID: in.UID, Machines: in.Machines})
 	}); err != nil {
 		return err
 	}
@@ -135,7 +136,7 @@ func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeRe
 		if in.Removal {
 			cordon = api.CordonForRemoval
 		}
-		out.UID, err = cordon(ctx, cluster.NodeID{Name: in.Name, Machines: in.Machines})
+		out.UID, err = cordon(ctx, live.NodeID{Name: in.Name, Machines: in.Machines})
 		return err
 	})
 	return out, err

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 )
@@ -23,7 +24,7 @@ type FindLocalVolumesInput struct {
 	Nodes  map[string]string `json:"nodes,omitempty"`
 	Groups []string          `json:"groups,omitempty"`
 	// Lose is the consent of the change.
-	Lose cluster.LossConsent `json:"lose,omitempty"`
+	Lose live.LossConsent `json:"lose,omitempty"`
 	// Resets are the machines of a pool that it resets, also those that may lose local volumes.
 	Resets cloud.ResetQuery `json:"resets,omitzero"`
 }
@@ -59,12 +60,12 @@ func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (
 	}
 	all := in.Lose
 	for node, held := range volumes {
-		all = all.With(cluster.LossNames(in.Lose.Lacks(node, held)))
+		all = all.With(live.LossNames(in.Lose.Lacks(node, held)))
 	}
 	for _, n := range nodes {
 		switch lacks := in.Lose.Lacks(n.Name, volumes[n.Name]); {
 		case len(lacks) > 0:
-			r := plan.Refusal{Field: n.Name, Lose: strings.Join(cluster.LossesOn(n.Name, lacks), " ")}
+			r := plan.Refusal{Field: n.Name, Lose: strings.Join(live.LossesOn(n.Name, lacks), " ")}
 			var accept remedy.Remedy
 			if r.Lose != "" {
 				accept = remedy.Losing(remedy.ApplyEdited(remedy.File), all...)
@@ -86,7 +87,7 @@ func (k *Kube) deletedNodes(ctx context.Context, in FindLocalVolumesInput) (node
 		found[name] = activities.CheckedNode{Name: name, Group: group}
 	}
 	if len(in.Groups) > 0 {
-		var all map[string]cluster.KubeNode
+		var all map[string]live.KubeNode
 		all, unseen = k.Clients.NodeObjects(ctx, in.Ref)
 		rec, _, err := activities.ReadRecord(ctx, k.Clients.Store, in.Ref) // after the nodes, so that it has each of them
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -24,8 +25,8 @@ type SyncBootstrapInput struct {
 
 // WaitRolloutInput names workloads.
 type WaitRolloutInput struct {
-	Ref       cluster.Ref           `json:"ref"`
-	Workloads []cluster.WorkloadRef `json:"workloads"`
+	Ref       cluster.Ref        `json:"ref"`
+	Workloads []live.WorkloadRef `json:"workloads"`
 }
 
 // SyncBootstrapManifests applies the manifests that Talos renders (kube-proxy, CoreDNS, flannel,
@@ -46,7 +47,7 @@ func (a *Manifests) SyncBootstrapManifests(ctx context.Context, in SyncBootstrap
 		out.Reason = why
 		return out, err
 	}
-	changes, err := api.Bootstrap(ctx, manifest.Reveal(), cluster.BootstrapOptions{})
+	changes, err := api.Bootstrap(ctx, manifest.Reveal(), live.BootstrapOptions{})
 	if err != nil {
 		return out, err
 	}
@@ -152,7 +153,7 @@ func (a *Manifests) WaitRollout(ctx context.Context, in WaitRolloutInput) error 
 }
 
 // KubeProxy is the DaemonSet that Talos renders for kube-proxy.
-var KubeProxy = cluster.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}
+var KubeProxy = live.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}
 
 // lateTouches follow the rollout of kube-proxy, whose pods are available before they have written their rules.
 const lateTouches = 10
@@ -165,7 +166,7 @@ func TouchAPIEndpoints(ctx context.Context, api activities.KubeAPI) error {
 	return api.TouchAPIEndpoints(ctx)
 }
 
-func rolledOut(ctx context.Context, api activities.KubeAPI, w cluster.WorkloadRef) error {
+func rolledOut(ctx context.Context, api activities.KubeAPI, w live.WorkloadRef) error {
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	return api.RolledOut(ctx, w)

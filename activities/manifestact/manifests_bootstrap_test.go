@@ -16,13 +16,13 @@ import (
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 var (
-	proxy   = cluster.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}
-	coreDNS = cluster.WorkloadRef{Kind: "Deployment", Namespace: "kube-system", Name: "coredns"}
+	proxy   = live.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}
+	coreDNS = live.WorkloadRef{Kind: "Deployment", Namespace: "kube-system", Name: "coredns"}
 )
 
 // Objects that Talos does not render any more, that were deleted in the cluster, or that belong to
@@ -31,7 +31,7 @@ func TestSyncBootstrapManifests(t *testing.T) {
 	s := fixture.NewRendering()
 	s.Reach(t, fixture.Planes[1], fixture.Planes[2])
 	s.Nodes[fixture.Planes[1].Node.Address].Facts.Version = "v1.13.4" // was left out when Talos was upgraded
-	s.OnBootstrap = func(manifest string, opts cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
+	s.OnBootstrap = func(manifest string, opts live.BootstrapOptions) ([]live.ObjectChange, error) {
 		if !strings.HasPrefix(manifest, "objects by demo-cp-3") || opts.DryRun || opts.Images != nil {
 			t.Errorf("applied %q with %+v", manifest, opts)
 		}
@@ -43,7 +43,7 @@ func TestSyncBootstrapManifests(t *testing.T) {
 		Node: "demo-cp-3", Created: []string{"Secret kube-system/bootstrap-token"}, Changed: []string{proxy.String()}, Unchanged: 3,
 		Kept:   []string{"Deployment kube-system/coredns: spec.replicas: set by kubectl"},
 		Absent: []string{"DaemonSet kube-system/kube-flannel"}, Foreign: []string{"Deployment kube-system/dns"}, Left: []string{"ConfigMap kube-system/old"},
-		Workloads: []cluster.WorkloadRef{proxy, coreDNS},
+		Workloads: []live.WorkloadRef{proxy, coreDNS},
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
@@ -53,10 +53,10 @@ func TestSyncBootstrapManifests(t *testing.T) {
 func TestSyncBootstrapManifestsIsBounded(t *testing.T) {
 	s := fixture.NewRendering()
 	s.Reach(t, fixture.Planes...)
-	s.OnBootstrap = func(string, cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
-		var out []cluster.ObjectChange
+	s.OnBootstrap = func(string, live.BootstrapOptions) ([]live.ObjectChange, error) {
+		var out []live.ObjectChange
 		for i := range 1000 {
-			out = append(out, cluster.ObjectChange{Kind: "ConfigMap", Name: fmt.Sprint("c", i), Change: cluster.ChangeCreated})
+			out = append(out, live.ObjectChange{Kind: "ConfigMap", Name: fmt.Sprint("c", i), Change: live.ChangeCreated})
 		}
 		return out, nil
 	}
@@ -100,7 +100,7 @@ func TestSyncBootstrapManifestsThatCannot(t *testing.T) {
 		{
 			name: "refused by the API", set: func(t *testing.T, s *fixture.Rendering) {
 				s.Reach(t, fixture.Planes...)
-				s.OnBootstrap = func(string, cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
+				s.OnBootstrap = func(string, live.BootstrapOptions) ([]live.ObjectChange, error) {
 					return fixture.SomeChanges(), fault.New(fault.Invalid, "apply bootstrap manifests", "1 of 9 objects: field is immutable")
 				}
 			}, want: fault.Invalid, words: []string{"field is immutable"},
@@ -109,7 +109,7 @@ func TestSyncBootstrapManifestsThatCannot(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			s := fixture.NewRendering()
-			s.OnBootstrap = func(string, cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
+			s.OnBootstrap = func(string, live.BootstrapOptions) ([]live.ObjectChange, error) {
 				t.Error("something was applied")
 				return nil, nil
 			}
@@ -143,8 +143,8 @@ func TestWaitRollout(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			s := fixture.NewRendering()
-			s.Rollouts = map[cluster.WorkloadRef][]error{proxy: tc.checks}
-			err := fixture.Do(t, s.Activities().WaitRollout, manifestact.WaitRolloutInput{Ref: fixture.Ref, Workloads: []cluster.WorkloadRef{coreDNS, proxy}})
+			s.Rollouts = map[live.WorkloadRef][]error{proxy: tc.checks}
+			err := fixture.Do(t, s.Activities().WaitRollout, manifestact.WaitRolloutInput{Ref: fixture.Ref, Workloads: []live.WorkloadRef{coreDNS, proxy}})
 			fixture.WantType(t, err, tc.want, tc.words...)
 		})
 	}
@@ -154,7 +154,7 @@ func TestWaitRollout(t *testing.T) {
 func TestWaitRolloutTouchesTheEndpointsOfTheAPI(t *testing.T) {
 	short, denied := fault.New(fault.NotYet, "wait for it", "1 of 3 pods are available"), fault.New(fault.Invalid, "annotate", "a webhook denies it")
 	for name, tc := range map[string]struct {
-		workload cluster.WorkloadRef
+		workload live.WorkloadRef
 		checks   []error
 		answer   error
 		touches  int
@@ -167,9 +167,9 @@ func TestWaitRolloutTouchesTheEndpointsOfTheAPI(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := fixture.NewRendering()
-			s.Rollouts, s.TouchErr = map[cluster.WorkloadRef][]error{tc.workload: tc.checks}, tc.answer
+			s.Rollouts, s.TouchErr = map[live.WorkloadRef][]error{tc.workload: tc.checks}, tc.answer
 			fixture.WantType(t,
-				fixture.Do(t, s.Activities().WaitRollout, manifestact.WaitRolloutInput{Ref: fixture.Ref, Workloads: []cluster.WorkloadRef{tc.workload}}), "")
+				fixture.Do(t, s.Activities().WaitRollout, manifestact.WaitRolloutInput{Ref: fixture.Ref, Workloads: []live.WorkloadRef{tc.workload}}), "")
 			if s.Touches != tc.touches {
 				t.Errorf("%d changes, want %d", s.Touches, tc.touches)
 			}
@@ -179,13 +179,13 @@ func TestWaitRolloutTouchesTheEndpointsOfTheAPI(t *testing.T) {
 		t.Parallel()
 		u := fixture.NewRendering().Activities()
 		u.Manifests.Timing.Poll = 24 * time.Hour // no time for a second check
-		fixture.WantType(t, fixture.Do(t, u.WaitRollout, manifestact.WaitRolloutInput{Ref: fixture.Ref, Workloads: []cluster.WorkloadRef{proxy}}), "")
+		fixture.WantType(t, fixture.Do(t, u.WaitRollout, manifestact.WaitRolloutInput{Ref: fixture.Ref, Workloads: []live.WorkloadRef{proxy}}), "")
 	})
 	t.Run("a refusal is named", func(t *testing.T) {
 		t.Parallel()
 		s := fixture.NewRendering()
-		s.Rollouts, s.TouchErr = map[cluster.WorkloadRef][]error{proxy: {short}}, denied
-		err := fixture.Do(t, s.Activities().WaitRollout, manifestact.WaitRolloutInput{Ref: fixture.Ref, Workloads: []cluster.WorkloadRef{proxy}})
+		s.Rollouts, s.TouchErr = map[live.WorkloadRef][]error{proxy: {short}}, denied
+		err := fixture.Do(t, s.Activities().WaitRollout, manifestact.WaitRolloutInput{Ref: fixture.Ref, Workloads: []live.WorkloadRef{proxy}})
 		fixture.WantType(t, err, fault.NotYet, "a webhook denies it")
 	})
 }
@@ -213,7 +213,7 @@ func TestWaitRolloutWarnsOfALostAnnotation(t *testing.T) {
 				suite.SetLogger(log.NewStructuredLogger(slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))))
 				env := suite.NewTestActivityEnvironment()
 				env.RegisterActivity(k.WaitRollout)
-				_, err := env.ExecuteActivity(k.WaitRollout, manifestact.WaitRolloutInput{Ref: fixture.Ref, Workloads: []cluster.WorkloadRef{proxy}})
+				_, err := env.ExecuteActivity(k.WaitRollout, manifestact.WaitRolloutInput{Ref: fixture.Ref, Workloads: []live.WorkloadRef{proxy}})
 				if err != nil || (warnings.Len() > 0) != tc.warns {
 					t.Errorf("%v, with the warnings %q", err, &warnings)
 				}

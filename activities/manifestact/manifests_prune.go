@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -47,7 +48,7 @@ func (a *Manifests) PruneManifests(ctx context.Context, in PruneManifestsInput) 
 // PruneObjects deletes the objects of some former manifests of a cluster that its spec lacks.
 func PruneObjects(
 	ctx context.Context, store activities.Store, api activities.KubeAPI, rec cluster.Record, list []cluster.Manifest,
-) ([]cluster.ObjectChange, error) {
+) ([]live.ObjectChange, error) {
 	former, err := ReadManifests(ctx, store, rec.Ref, list)
 	if err != nil || len(list) == 0 {
 		return nil, err

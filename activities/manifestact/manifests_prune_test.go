@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -22,10 +23,10 @@ func withFormer() *fixture.Cluster {
 	s.Bodies["m0@s0"] = "old"
 	s.Rec.Former.Manifests = []cluster.Manifest{{Name: "ccm", Source: fixture.Source("m0", "s0")}}
 	s.Rec.Spec.Secrets = []cluster.KubeSecret{fixture.KubeSecret("token", "env:OLD")}
-	s.Left = []cluster.ObjectChange{
-		{Kind: "ConfigMap", Namespace: "a", Name: "gone", Change: cluster.ChangeDeleted},
-		{Kind: "Role", Name: "before", Change: cluster.ChangeAbsent},
-		{Kind: "Namespace", Name: "a", Change: cluster.ChangeLeft, Why: "it may hold data"},
+	s.Left = []live.ObjectChange{
+		{Kind: "ConfigMap", Namespace: "a", Name: "gone", Change: live.ChangeDeleted},
+		{Kind: "Role", Name: "before", Change: live.ChangeAbsent},
+		{Kind: "Namespace", Name: "a", Change: live.ChangeLeft, Why: "it may hold data"},
 	}
 	return s
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // authorityLife is how long the cluster's certificate authorities must still be valid, so that nodes
@@ -40,10 +40,10 @@ func (c *findings) authorities(context.Context) {
 
 // nodeCheck is the data that the pre-flight reads from a node.
 type nodeCheck struct {
-	facts cluster.NodeFacts
+	facts live.NodeFacts
 	err   error
 	// inspection is read if facts were; unread is its error.
-	inspection cluster.Inspection
+	inspection live.Inspection
 	unread     error
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -52,7 +53,7 @@ func (p *Preflight) DiffUpgradeManifests(ctx context.Context, in DiffUpgradeMani
 		runs.add("manifest "+m.Name, changes, err)
 		out.Add(&out.Changes, changes)
 		for _, c := range changes {
-			if c.Change == cluster.ChangeUnchanged && len(out.Same) < wire.MostObjects {
+			if c.Change == live.ChangeUnchanged && len(out.Same) < wire.MostObjects {
 				out.Same = append(out.Same, c.String())
 			}
 		}
@@ -67,7 +68,7 @@ func (p *Preflight) DiffUpgradeManifests(ctx context.Context, in DiffUpgradeMani
 
 // diffAddons makes dry runs of the releases that a spec changes or lacks.
 func (p *Preflight) diffAddons(ctx context.Context, api activities.KubeAPI, runs *dryRuns) error {
-	type action func(context.Context, cluster.Release, cluster.ReleaseOptions, func(string)) ([]cluster.ObjectChange, error)
+	type action func(context.Context, cluster.Release, cluster.ReleaseOptions, func(string)) ([]live.ObjectChange, error)
 	rec, spec, out := runs.rec, runs.in.Stage.Spec, runs.out
 	diff := func(r cluster.Release, do action) error {
 		own, _ := spec.Addon(r.Name)
@@ -138,7 +139,7 @@ func (p *Preflight) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsIn
 	if err != nil {
 		return err
 	}
-	changes, err := api.Bootstrap(ctx, manifest.Reveal(), cluster.BootstrapOptions{DryRun: true, Images: byRepository(images)})
+	changes, err := api.Bootstrap(ctx, manifest.Reveal(), live.BootstrapOptions{DryRun: true, Images: byRepository(images)})
 	if err := out.Note(err, "not all manifests of Talos are compared"); err != nil {
 		return err
 	}
@@ -160,8 +161,8 @@ func (p *Preflight) diffDaemonSets(ctx context.Context, api activities.KubeAPI, 
 	misplaced, _, err := api.MisplacedDaemonSets(ctx, security)
 	for _, set := range misplaced {
 		namespace, name, _ := strings.Cut(set, "/")
-		out.Add(&out.Changes, []cluster.ObjectChange{{
-			APIVersion: "apps/v1", Kind: "DaemonSet", Namespace: namespace, Name: name, Change: cluster.ChangeChanged,
+		out.Add(&out.Changes, []live.ObjectChange{{
+			APIVersion: "apps/v1", Kind: "DaemonSet", Namespace: namespace, Name: name, Change: live.ChangeChanged,
 			Fields: []string{"spec.template.spec.affinity"},
 		}})
 	}
@@ -181,7 +182,7 @@ func (p *Preflight) tryInline(ctx context.Context, api activities.KubeAPI, confi
 	if err != nil || len(inline.Reveal()) == 0 {
 		return err
 	}
-	changes, err := api.Bootstrap(ctx, inline.Reveal(), cluster.BootstrapOptions{DryRun: true})
+	changes, err := api.Bootstrap(ctx, inline.Reveal(), live.BootstrapOptions{DryRun: true})
 	if err := runs.out.Note(err, "not all inline manifests are compared"); err != nil {
 		return err
 	}
@@ -193,7 +194,7 @@ func (p *Preflight) tryInline(ctx context.Context, api activities.KubeAPI, confi
 // error of the last one.
 func (p *Preflight) firstRendering(
 	ctx context.Context, bundle secrets.Value, nodes []wire.UpgradeTarget,
-) (manifest secrets.Value, t wire.UpgradeTarget, f cluster.NodeFacts,
+) (manifest secrets.Value, t wire.UpgradeTarget, f live.NodeFacts,
 	err error,
 ) {
 	for _, t = range nodes {
@@ -207,8 +208,8 @@ func (p *Preflight) firstRendering(
 	return manifest, t, f, err
 }
 
-// byRepository returns images by their repository, as in cluster.BootstrapOptions.
-func byRepository(i cluster.BootstrapImages) map[string]string {
+// byRepository returns images by their repository, as in live.BootstrapOptions.
+func byRepository(i live.BootstrapImages) map[string]string {
 	out := map[string]string{}
 	for _, image := range []string{i.Proxy, i.CoreDNS, i.Flannel} {
 		if at := strings.LastIndexByte(image, ':'); at > strings.LastIndexByte(image, '/') {
@@ -219,7 +220,7 @@ func byRepository(i cluster.BootstrapImages) map[string]string {
 }
 
 // bootstrapNotes describes the basis of a comparison of Talos' manifests.
-func bootstrapNotes(node, runs string, in DiffUpgradeManifestsInput, images cluster.BootstrapImages) []string {
+func bootstrapNotes(node, runs string, in DiffUpgradeManifestsInput, images live.BootstrapImages) []string {
 	known := []string{"kube-proxy"}
 	if images.CoreDNS != "" {
 		known = append(known, "CoreDNS")

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -18,7 +19,7 @@ func TestDiffUpgradeManifests(t *testing.T) {
 	s := fixture.NewRendering()
 	s.Nodes[fixture.Planes[0].Node.Address].Err = fault.New(fault.Unavailable, "dial", "refused")
 	var images map[string]string
-	s.OnBootstrap = func(manifest string, opts cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
+	s.OnBootstrap = func(manifest string, opts live.BootstrapOptions) ([]live.ObjectChange, error) {
 		if !strings.HasPrefix(manifest, "objects by demo-cp-2") || !opts.DryRun {
 			t.Errorf("applied %q with %+v", manifest, opts)
 		}
@@ -31,9 +32,9 @@ func TestDiffUpgradeManifests(t *testing.T) {
 	}
 	got, err := fixture.Act(t, activitiesOf(s).DiffUpgradeManifests, in)
 	fixture.WantType(t, err, "")
-	changes := slices.DeleteFunc(fixture.SomeChanges(), func(c cluster.ObjectChange) bool { return c.Change == cluster.ChangeUnchanged && c.Kept == nil })
+	changes := slices.DeleteFunc(fixture.SomeChanges(), func(c live.ObjectChange) bool { return c.Change == live.ChangeUnchanged && c.Kept == nil })
 	want := wire.DiffUpgradeManifestsResult{
-		Changes:   []cluster.ObjectChange{{Kind: "DaemonSet", Name: "ccm", Change: cluster.ChangeChanged, Fields: []string{"spec.ccm"}}},
+		Changes:   []live.ObjectChange{{Kind: "DaemonSet", Name: "ccm", Change: live.ChangeChanged, Fields: []string{"spec.ccm"}}},
 		Bootstrap: changes, Unchanged: 2,
 		Notes: []string{
 			"The manifests of Talos are those of demo-cp-2, which runs Talos v1.13.5, with the images of kube-proxy, CoreDNS after this upgrade.",
@@ -55,7 +56,7 @@ func TestDiffUpgradeManifests(t *testing.T) {
 
 // The notes of a diff name its limits.
 func TestDiffUpgradeManifestsSaysWhatItCannotTell(t *testing.T) {
-	none := func(string, cluster.BootstrapOptions) ([]cluster.ObjectChange, error) { return nil, nil }
+	none := func(string, live.BootstrapOptions) ([]live.ObjectChange, error) { return nil, nil }
 	for _, tc := range []struct {
 		name  string
 		set   func(*fixture.Rendering, *DiffUpgradeManifestsInput)
@@ -76,7 +77,7 @@ func TestDiffUpgradeManifestsSaysWhatItCannotTell(t *testing.T) {
 		},
 		{
 			name: "the API refuses an object", set: func(s *fixture.Rendering, _ *DiffUpgradeManifestsInput) {
-				s.OnBootstrap = func(string, cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
+				s.OnBootstrap = func(string, live.BootstrapOptions) ([]live.ObjectChange, error) {
 					return fixture.SomeChanges()[:1], fault.New(fault.Invalid, "apply bootstrap manifests", "1 of 2 objects: field is immutable")
 				}
 			}, words: []string{"not all manifests of Talos are compared", "field is immutable"},
@@ -106,10 +107,10 @@ func TestDiffUpgradeManifestsSaysWhatItCannotTell(t *testing.T) {
 
 func TestDiffUpgradeManifestsIsBounded(t *testing.T) {
 	s := fixture.NewRendering()
-	s.OnBootstrap = func(string, cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
-		var out []cluster.ObjectChange
+	s.OnBootstrap = func(string, live.BootstrapOptions) ([]live.ObjectChange, error) {
+		var out []live.ObjectChange
 		for i := range 300 {
-			c := cluster.ObjectChange{Kind: "ConfigMap", Name: fmt.Sprint("c", i), Change: cluster.ChangeChanged}
+			c := live.ObjectChange{Kind: "ConfigMap", Name: fmt.Sprint("c", i), Change: live.ChangeChanged}
 			for j := range 50 {
 				c.Fields = append(c.Fields, fmt.Sprintf("data.%d.%s", j, strings.Repeat("é", 1000)))
 			}
@@ -137,9 +138,9 @@ func TestDiffAddons(t *testing.T) {
 	s.Rec.Spec.Addons = []cluster.Addon{spec.Addons[0], {Name: "changed", Namespace: "changed"}, {Name: "gone", Namespace: "gone"}}
 	out, err := fixture.Act(t, activitiesOf(s).DiffUpgradeManifests,
 		DiffUpgradeManifestsInput{Ref: fixture.Ref, Stage: wire.PinnedStage{Spec: spec}, Before: spec.Manifests})
-	want := []cluster.ObjectChange{
-		{Kind: "ConfigMap", Name: "new", Change: cluster.ChangeChanged, Addon: "changed"},
-		{Kind: "ConfigMap", Name: "gone", Change: cluster.ChangeDeleted, Addon: "gone"},
+	want := []live.ObjectChange{
+		{Kind: "ConfigMap", Name: "new", Change: live.ChangeChanged, Addon: "changed"},
+		{Kind: "ConfigMap", Name: "gone", Change: live.ChangeDeleted, Addon: "gone"},
 	}
 	if fixture.WantType(t, err, ""); !cmp.Equal(want, out.Changes) ||
 		!cmp.Equal(out.Failing, []wire.AddonProblem{wire.FailedAddon("broken", "apply: refused")}) ||

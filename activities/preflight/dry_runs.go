@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -22,14 +23,14 @@ type dryRuns struct {
 // dryRun is the result for a manifest or an addon.
 type dryRun struct {
 	of      string
-	changes []cluster.ObjectChange
+	changes []live.ObjectChange
 	err     error
 }
 
 // mostRefusals limits the refusals and the doubts of a result. Their texts are long.
 const mostRefusals = 10
 
-func (d *dryRuns) add(of string, changes []cluster.ObjectChange, err error) {
+func (d *dryRuns) add(of string, changes []live.ObjectChange, err error) {
 	d.runs = append(d.runs, dryRun{of, changes, err})
 }
 
@@ -76,10 +77,10 @@ func (d *dryRuns) report(of, why string, certain bool) {
 }
 
 // changes reports whether the change creates or changes an object of some sort.
-func (d *dryRuns) changes(is func(cluster.ObjectChange) bool) bool {
+func (d *dryRuns) changes(is func(live.ObjectChange) bool) bool {
 	return slices.ContainsFunc(d.runs, func(run dryRun) bool {
-		return slices.ContainsFunc(run.changes, func(c cluster.ObjectChange) bool {
-			return (c.Change == cluster.ChangeCreated || c.Change == cluster.ChangeChanged) && is(c)
+		return slices.ContainsFunc(run.changes, func(c live.ObjectChange) bool {
+			return (c.Change == live.ChangeCreated || c.Change == live.ChangeChanged) && is(c)
 		})
 	})
 }
@@ -91,32 +92,32 @@ func (d *dryRuns) changesOthers(own string) bool {
 }
 
 // defines reports whether the change brings a definition for the kind of an object, by which it cannot be judged yet.
-func (d *dryRuns) defines(o cluster.ObjectChange) bool {
+func (d *dryRuns) defines(o live.ObjectChange) bool {
 	group, _, _ := strings.Cut(o.APIVersion, "/")
 	return slices.ContainsFunc(d.addons(), func(a cluster.Addon) bool { return slices.Contains(a.Rendered.APIs, o.APIVersion+"/"+o.Kind) }) ||
-		d.changes(func(c cluster.ObjectChange) bool {
+		d.changes(func(c live.ObjectChange) bool {
 			_, of, _ := strings.Cut(c.Name, ".")
 			return c.Kind == "CustomResourceDefinition" && of == group
 		})
 }
 
 // isCertain reports whether nothing else in the change can resolve the problem of an object.
-func (d *dryRuns) isCertain(o cluster.ObjectChange) bool {
+func (d *dryRuns) isCertain(o live.ObjectChange) bool {
 	// A machine config may switch on any API. A new minor version of Kubernetes brings fields and stable APIs.
 	version := o.APIVersion[strings.LastIndexByte(o.APIVersion, '/')+1:]
 	isStable := !strings.Contains(version, "alpha") && !strings.Contains(version, "beta")
 	upgrades := cluster.MinorOf(d.in.Stage.Spec.Kubernetes.Version) != cluster.MinorOf(d.rec.Spec.Kubernetes.Version)
 	switch o.Problem.Cause {
-	case cluster.FailsValidation:
+	case live.FailsValidation:
 		return true
-	case cluster.FailsSchema:
+	case live.FailsSchema:
 		return !upgrades
-	case cluster.APINotServed:
+	case live.APINotServed:
 		return !d.in.ConfigChanged && (!upgrades || !isStable)
-	case cluster.KindNotDefined: // an operator may define it when it starts
-		return !d.in.ConfigChanged && !d.changes(func(c cluster.ObjectChange) bool {
+	case live.KindNotDefined: // an operator may define it when it starts
+		return !d.in.ConfigChanged && !d.changes(func(c live.ObjectChange) bool {
 			return strings.HasPrefix(c.APIVersion, "apps/") || cluster.RunsOnce(c.Kind)
 		})
 	}
-	return !d.in.ConfigChanged && !d.changes(func(cluster.ObjectChange) bool { return true })
+	return !d.in.ConfigChanged && !d.changes(func(live.ObjectChange) bool { return true })
 }

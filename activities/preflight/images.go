@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -88,7 +89,7 @@ func (c *findings) images(ctx context.Context) {
 
 // unsigned returns the signed installers with which the operator has to upgrade a node with secure
 // boot, in their order; none when it runs the last one.
-func (c *findings) unsigned(t wire.UpgradeTarget, f cluster.NodeFacts) []string {
+func (c *findings) unsigned(t wire.UpgradeTarget, f live.NodeFacts) []string {
 	var out []string
 	if !f.SecureBoot {
 		return nil

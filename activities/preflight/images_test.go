@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -102,8 +103,8 @@ func TestInstallerOfAGroupIsMissing(t *testing.T) {
 	for _, image := range []string{fixture.SchematicA + ":v1.13.9", fixture.SchematicA + ":v1.14.1", fixture.SchematicB + ":v1.14.1"} {
 		s.Installers = append(s.Installers, fakeInstaller+image)
 	}
-	s.Inspected.Nodes["192.0.2.11"] = cluster.Inspection{FreeBytes: 300 << 20, DiskBytes: 20 << 30}
-	s.Inspected.Nodes["192.0.2.1"] = cluster.Inspection{FreeBytes: 300 << 20, DiskBytes: 20 << 30}
+	s.Inspected.Nodes["192.0.2.11"] = live.Inspection{FreeBytes: 300 << 20, DiskBytes: 20 << 30}
+	s.Inspected.Nodes["192.0.2.1"] = live.Inspection{FreeBytes: 300 << 20, DiskBytes: 20 << 30}
 	out, err := fixture.Act(t, activitiesOf(s).CheckUpgrade, in)
 	fixture.WantType(t, err, "")
 	want := map[string]string{

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -24,12 +24,12 @@ func (withInline) InlineManifests(secrets.Value) (secrets.Value, error) {
 func TestInlineManifestsAreTried(t *testing.T) {
 	for changed, want := range map[bool][]plan.Refusal{false: nil, true: {{Field: "inline manifests", Reason: "it would fail: why"}}} {
 		s := fixture.NewRendering()
-		s.OnBootstrap = func(manifest string, opts cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
+		s.OnBootstrap = func(manifest string, opts live.BootstrapOptions) ([]live.ObjectChange, error) {
 			if manifest != "inline" || !opts.DryRun {
 				return nil, nil
 			}
-			problem := &cluster.DryRunProblem{Cause: cluster.FailsValidation, Message: "why"}
-			return []cluster.ObjectChange{{Kind: "Job", Name: "a", Problem: problem}}, fault.New(fault.Invalid, "", "why")
+			problem := &live.DryRunProblem{Cause: live.FailsValidation, Message: "why"}
+			return []live.ObjectChange{{Kind: "Job", Name: "a", Problem: problem}}, fault.New(fault.Invalid, "", "why")
 		}
 		all := activitiesOf(s)
 		all.Configs = withInline{all.Configs}

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -48,7 +49,7 @@ func (c *findings) mayFixLeader(ctx context.Context) bool {
 	api, _, err := c.Kube.API(ctx, c.in.Ref)
 	return err == nil && slices.ContainsFunc(c.unready, func(node string) bool {
 		pods, _ := api.SystemPods(ctx, node) // without an answer, the change is refused
-		return slices.ContainsFunc(pods, func(p cluster.SystemPod) bool {
+		return slices.ContainsFunc(pods, func(p live.SystemPod) bool {
 			return (p.Of == upgradeplan.ComponentControllerManager || p.Of == upgradeplan.ComponentScheduler) && p.Lacks != "" && p.Exit != ""
 		})
 	})

@@ -5,13 +5,14 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
 // keepsImage reports what a node would lose by the installers of the upgrade, or would not get.
-func (c *findings) keepsImage(t wire.UpgradeTarget, f cluster.NodeFacts) {
+func (c *findings) keepsImage(t wire.UpgradeTarget, f live.NodeFacts) {
 	name, last := t.Node.Name, c.in.Last.Pinned
 	own, hasOwn := last.OwnImageOf(name)
 	gets, was := last.ForNode(t.Group, name), c.rec.Pinned.ForNode(t.Group, name)
@@ -48,7 +49,7 @@ func (c *findings) keepsImage(t wire.UpgradeTarget, f cluster.NodeFacts) {
 }
 
 // isUpToDate reports whether a node runs the system that it has after the upgrade.
-func (c *findings) isUpToDate(t wire.UpgradeTarget, f cluster.NodeFacts) bool {
+func (c *findings) isUpToDate(t wire.UpgradeTarget, f live.NodeFacts) bool {
 	after := c.after()
 	gets := after.Pinned.ForNode(t.Group, t.Node.Name)
 	return f.Version == gets.TalosVersion && after.CountedSchematic(t.Node.Name, f.Version, f.Schematic, f.BootID) == gets.Schematic

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -70,34 +71,34 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 			words: "cannot be reached: dial: refused",
 		},
 		{name: "disk full", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
-			s.Inspected.Nodes["192.0.2.11"] = cluster.Inspection{FreeBytes: 300 << 20, DiskBytes: 20 << 30}
+			s.Inspected.Nodes["192.0.2.11"] = live.Inspection{FreeBytes: 300 << 20, DiskBytes: 20 << 30}
 		}, field: "demo-worker-1", words: "has 300 MiB free for images, but this upgrade needs"},
 		{
 			name: "what it takes", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
-				s.Inspected.Nodes["192.0.2.11"] = cluster.Inspection{FreeBytes: 300 << 20, DiskBytes: 20 << 30}
+				s.Inspected.Nodes["192.0.2.11"] = live.Inspection{FreeBytes: 300 << 20, DiskBytes: 20 << 30}
 			}, field: "demo-worker-1",
 			words: "needs 1412 (450 for the installer of v1.13.9, 450 for the installer of v1.14.1, 512 for 2 images of Kubernetes v1.36.2, by " +
 				"estimate): free up space", alone: true,
 		},
 		{name: "disk nearly full", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) { // 14% stay free
-			s.Inspected.Nodes["192.0.2.1"] = cluster.Inspection{FreeBytes: 5 << 30, DiskBytes: 20 << 30}
+			s.Inspected.Nodes["192.0.2.1"] = live.Inspection{FreeBytes: 5 << 30, DiskBytes: 20 << 30}
 		}, field: "demo-cp-1", words: "of this upgrade, less than 15% of the disk is free", warning: true},
 		{name: "installer of unknown size", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 			s.Inspected.BytesErr = fault.New(fault.Unauthorized, "read size", "no")
-			s.Inspected.Nodes["192.0.2.12"] = cluster.Inspection{FreeBytes: 1 << 30, DiskBytes: 20 << 30}
+			s.Inspected.Nodes["192.0.2.12"] = live.Inspection{FreeBytes: 1 << 30, DiskBytes: 20 << 30}
 		}, field: "demo-worker-2", words: "needs 2312 (900 for the installer of v1.13.9, by estimate,", alone: true},
 		{
 			name: "machine API certificate not renewed", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 				c := fixture.Fresh("machine API certificate")
 				c.RenewedBy, c.NotAfter = fixture.Now.Add(-time.Hour), fixture.Now.Add(5*time.Hour)
-				s.Inspected.Nodes["192.0.2.2"] = cluster.Inspection{FreeBytes: -1, Certificates: []cluster.Certificate{c}}
+				s.Inspected.Nodes["192.0.2.2"] = live.Inspection{FreeBytes: -1, Certificates: []live.Certificate{c}}
 			}, field: "demo-cp-2",
 			words: "its machine API certificate expires at 2026-11-01 17:00 UTC and should have been renewed by 2026-11-01 11:00 UTC; check the node's clock",
 		},
 		{name: "kubelet certificate expired", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 			c := fixture.Fresh("kubelet client certificate")
 			c.NotAfter = fixture.Now.Add(-24 * time.Hour)
-			s.Inspected.Nodes["192.0.2.3"] = cluster.Inspection{FreeBytes: -1, Certificates: []cluster.Certificate{fixture.Fresh("machine API certificate"), c}}
+			s.Inspected.Nodes["192.0.2.3"] = live.Inspection{FreeBytes: -1, Certificates: []live.Certificate{fixture.Fresh("machine API certificate"), c}}
 		}, field: "demo-cp-3", words: "its kubelet client certificate expired at 2026-10-31 12:00 UTC; check"},
 		{name: "certificates unreadable", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 			s.Inspected.NodeErr["192.0.2.12"] = fault.New(fault.Unavailable, "read", "reset")
@@ -139,7 +140,7 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 			words: "has no Node object",
 		},
 		{name: "alarm", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
-			s.Alarms(cluster.EtcdAlarm{Type: cluster.AlarmNoSpace, Member: 1})
+			s.Alarms(live.EtcdAlarm{Type: cluster.AlarmNoSpace, Member: 1})
 		}, field: "etcd", words: "NOSPACE on member 1 (demo-cp-1); the database has reached its quota"},
 		{
 			name: "member with errors", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) { s.Nodes["192.0.2.3"].Etcd.Errors = []string{"corrupt"} },
@@ -148,14 +149,14 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 		{name: "unknown member", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 			for _, n := range s.Nodes {
 				if n.Etcd.Running {
-					n.Etcd.Members = append(slices.Clone(n.Etcd.Members), cluster.EtcdMember{ID: 7, Name: "ghost", Learner: true})
+					n.Etcd.Members = append(slices.Clone(n.Etcd.Members), live.EtcdMember{ID: 7, Name: "ghost", Learner: true})
 				}
 			}
 		}, field: "etcd", words: "member ghost is not a control plane"},
 		{name: "learner", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 			for _, n := range s.Nodes {
 				if n.Etcd.Running {
-					n.Etcd.Members = append([]cluster.EtcdMember{{ID: 1, Name: "demo-cp-1", Learner: true}}, n.Etcd.Members[1:]...)
+					n.Etcd.Members = append([]live.EtcdMember{{ID: 1, Name: "demo-cp-1", Learner: true}}, n.Etcd.Members[1:]...)
 				}
 			}
 		}, field: "etcd", words: "demo-cp-1 does not vote yet", alone: true},
@@ -190,10 +191,10 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 			s.Inspected.AuthoritiesErr = fault.New(fault.Internal, "read bundle", "no")
 		}, field: "certificates", words: "CAs cannot be read: read bundle: no", alone: true},
 		{name: "maintenance", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
-			s.Nodes["192.0.2.11"].Facts = cluster.NodeFacts{Stage: "maintenance"}
+			s.Nodes["192.0.2.11"].Facts = live.NodeFacts{Stage: "maintenance"}
 		}, field: "demo-worker-1", words: "maintenance mode", alone: true},
 		{name: "mute", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
-			s.Nodes["192.0.2.11"].Facts = cluster.NodeFacts{Stage: "running"}
+			s.Nodes["192.0.2.11"].Facts = live.NodeFacts{Stage: "running"}
 		}, field: "demo-worker-1", words: "does not report its version", alone: true},
 		{name: "Kubernetes away", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 			s.KubeErr = fault.New(fault.Unavailable, "list nodes", "refused")
@@ -215,7 +216,7 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 		}, field: "strategy.singleControlPlane", words: "allow this with --single-control-plane", alone: true},
 		{name: "etcd down everywhere", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 			for _, n := range s.Nodes {
-				n.Etcd = cluster.EtcdHealth{}
+				n.Etcd = live.EtcdHealth{}
 			}
 		}, field: "etcd", words: "demo-cp-1: etcd does not run there", alone: true},
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -65,7 +66,7 @@ type stageCheck struct {
 type verdict struct {
 	stage    upgradeplan.Stage
 	spec     cluster.Spec
-	settings []cluster.RefusedSetting
+	settings []live.RefusedSetting
 	problems []plan.Refusal
 }
 
@@ -246,7 +247,7 @@ func (k *stageCheck) judgeKind(ctx context.Context, v *verdict, kind cluster.Nod
 	if err != nil {
 		return err
 	}
-	found, err := k.refused(config, cluster.RunsWith{Talos: on.Talos, Kubernetes: on.Kubernetes})
+	found, err := k.refused(config, live.RunsWith{Talos: on.Talos, Kubernetes: on.Kubernetes})
 	if err != nil || len(found) == 0 {
 		return err
 	}
@@ -274,7 +275,7 @@ func (k *stageCheck) judgeRunning(ctx context.Context, v *verdict) error {
 		if has := k.in.Runs[t.Group].Talos; len(k.running[i].Reveal()) == 0 || has != "" && !plan.Newer(v.stage.To.Talos, has) {
 			continue
 		}
-		found, err := k.refused(k.running[i], cluster.RunsWith{Talos: v.stage.To.Talos})
+		found, err := k.refused(k.running[i], live.RunsWith{Talos: v.stage.To.Talos})
 		if err != nil {
 			return err
 		}
@@ -303,8 +304,8 @@ func (k *stageCheck) readRunning(ctx context.Context) {
 }
 
 // refused returns the settings of a config with which a component does not run.
-func (k *stageCheck) refused(config secrets.Value, on cluster.RunsWith) ([]cluster.RefusedSetting, error) {
+func (k *stageCheck) refused(config secrets.Value, on live.RunsWith) ([]live.RefusedSetting, error) {
 	on.EtcdData = k.etcdData
 	found, err := k.Inspect.Refusals(config, on)
-	return slices.DeleteFunc(found, func(s cluster.RefusedSetting) bool { return s.When == cluster.Misbehaves }), err
+	return slices.DeleteFunc(found, func(s live.RefusedSetting) bool { return s.When == live.Misbehaves }), err
 }

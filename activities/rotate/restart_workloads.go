@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // RestartClientsInput names the workloads to restart.
@@ -17,12 +18,12 @@ type RestartClientsInput struct {
 	RotationInput
 	Tier cluster.ClientTier `json:"tier,omitempty"`
 	// Done are the workloads of the parts before.
-	Done []cluster.WorkloadRef `json:"done,omitempty"`
+	Done []live.WorkloadRef `json:"done,omitempty"`
 }
 
 // RestartClientsResult names workloads whose rollout has to be awaited.
 type RestartClientsResult struct {
-	Workloads []cluster.WorkloadRef `json:"workloads,omitempty"`
+	Workloads []live.WorkloadRef `json:"workloads,omitempty"`
 	// More says that the time was over after some restarts, while others waited for their disruption budgets.
 	More bool `json:"more,omitempty"`
 }
@@ -66,7 +67,7 @@ func (a *Rotations) RestartClients(ctx context.Context, in RestartClientsInput) 
 // EvictOldPodsInput names DaemonSets that RestartClients has restarted.
 type EvictOldPodsInput struct {
 	RotationInput
-	Workloads []cluster.WorkloadRef `json:"workloads,omitempty"`
+	Workloads []live.WorkloadRef `json:"workloads,omitempty"`
 }
 
 // EvictOldPods speeds up the rollout of restarted DaemonSets, and returns when no old pod is left to evict. Safe to repeat. Errors: NotYet when

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -71,9 +72,9 @@ type RotationAPI interface {
 	RootPublished(ctx context.Context, authority []byte) error
 	// RestartClients restarts the workloads of a tier that have permissions, and returns them. Repeated with the same time, it restarts none again,
 	// and never those of done. Errors: NotYet, beside those that are restarted, while disruption budgets hold others back.
-	RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier, done ...cluster.WorkloadRef) ([]cluster.WorkloadRef, error)
+	RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier, done ...live.WorkloadRef) ([]live.WorkloadRef, error)
 	// EvictOldPods has up to a quarter of the pods of a restarted DaemonSet replaced at a time, and returns how many are left to evict.
-	EvictOldPods(ctx context.Context, w cluster.WorkloadRef, at time.Time) (int, error)
+	EvictOldPods(ctx context.Context, w live.WorkloadRef, at time.Time) (int, error)
 	// Accepts reports whether the API server authenticates a client with a credential of a secret. Only its answer counts as a refusal.
 	Accepts(ctx context.Context, name cluster.SecretName, credential secrets.Value) (bool, error)
 	// KubeletHeartbeat returns when a node's kubelet has last renewed its Lease, by its own clock; zero if it has none.

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -60,17 +61,17 @@ func (fixtureSecrets) AcceptKeys(base, former secrets.Value) (secrets.Value, err
 }
 
 // Probe connects as the bundle says.
-func (s fixtureSecrets) Probe(_ context.Context, bundle secrets.Value, address string) (cluster.NodeProbe, error) {
+func (s fixtureSecrets) Probe(_ context.Context, bundle secrets.Value, address string) (live.NodeProbe, error) {
 	text := string(bundle.Reveal())
 	_, trusts, _ := strings.Cut(text, " trusts ")
 	if err := s.OnNode("probe", address, func(*fixture.Node) error { return nil }); err != nil {
-		return cluster.NodeProbe{}, err
+		return live.NodeProbe{}, err
 	}
 	if !strings.Contains(trusts, string(s.accepts[0])) ||
 		!slices.ContainsFunc(s.accepts, func(v rotationplan.SecretVersion) bool { return strings.Contains(text, "shows "+string(v)) }) {
-		return cluster.NodeProbe{}, fault.New(fault.Unauthorized, "probe", "the certificate is refused")
+		return live.NodeProbe{}, fault.New(fault.Unauthorized, "probe", "the certificate is refused")
 	}
-	return cluster.NodeProbe{}, nil
+	return live.NodeProbe{}, nil
 }
 
 func rotationsOf(s *fixture.Cluster, accepts ...rotationplan.SecretVersion) *Rotations {
@@ -89,7 +90,7 @@ type rotatingMachines struct {
 	secrets fixtureSecrets
 }
 
-func (m rotatingMachines) Probe(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeProbe, error) {
+func (m rotatingMachines) Probe(ctx context.Context, bundle secrets.Value, address string) (live.NodeProbe, error) {
 	return m.secrets.Probe(ctx, bundle, address)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -97,7 +98,7 @@ func (p *proof) check(ctx context.Context) (string, error) {
 	return "", nil
 }
 
-func (p *proof) probe(ctx context.Context, bundle secrets.Value) (cluster.NodeProbe, error) {
+func (p *proof) probe(ctx context.Context, bundle secrets.Value) (live.NodeProbe, error) {
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	return p.Machines.Probe(ctx, bundle, p.in.Target.Node.Address)

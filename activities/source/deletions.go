@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/preview"
 )
@@ -21,8 +22,8 @@ func (f *follower) unapproved(losses []string) []string {
 }
 
 // approvedLosses returns the local volumes among the approved deletions.
-func (f *follower) approvedLosses() cluster.LossConsent {
-	return slices.DeleteFunc(slices.Clone(f.c.Approved), func(name string) bool { return !cluster.IsLossOn(name) })
+func (f *follower) approvedLosses() live.LossConsent {
+	return slices.DeleteFunc(slices.Clone(f.c.Approved), func(name string) bool { return !live.IsLossOn(name) })
 }
 
 // describeRemovals lists deletions for the person who approves them.

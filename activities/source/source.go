@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -70,7 +71,7 @@ type SpecFile struct {
 	// Unread says that a document behind a URL could not be read, so the Problem may pass.
 	Unread bool
 	// Warnings are those of a valid spec.
-	Warnings cluster.Problems
+	Warnings input.Problems
 	// Bases is a digest of its bases and of the files that these name; empty if it has none.
 	Bases string
 	// New says that there is no cluster of this name.

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/preview"
 )
@@ -53,9 +54,9 @@ type SourceChange struct {
 	ShrinkGroups []string `json:"shrinkGroups,omitempty"`
 	RemoveAddons []string `json:"removeAddons,omitempty"`
 	// Lose names the local volumes whose loss is approved.
-	Lose       cluster.LossConsent `json:"lose,omitempty"`
-	Repository string              `json:"repository"`
-	Commit     string              `json:"commit"`
+	Lose       live.LossConsent `json:"lose,omitempty"`
+	Repository string           `json:"repository"`
+	Commit     string           `json:"commit"`
 }
 
 // FollowCluster decides what comes next for a cluster of a source: it reads the cluster's record and its latest
@@ -346,7 +347,7 @@ func (f *follower) change(ctx context.Context, remove preview.Removals) (*Source
 	if err != nil {
 		return nil, err
 	}
-	approved := preview.ParseRemovals(slices.DeleteFunc(slices.Clone(f.c.Approved), cluster.IsLossOn))
+	approved := preview.ParseRemovals(slices.DeleteFunc(slices.Clone(f.c.Approved), live.IsLossOn))
 	out := &SourceChange{
 		Spec: spec, RemoveGroups: remove.Names(preview.Group), RemoveAddons: approved.Names(preview.Addon), Removals: f.src.Removals,
 		Repository: f.src.Repository, Commit: f.c.Commit, Lose: f.approvedLosses(),

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Talos acts on nodes through their machine API.
@@ -29,8 +29,8 @@ type Talos struct {
 // Errors: Unsafe when the node has waited for a config for a while. Ichor does not send it one:
 // such a node has no certificate to prove its identity, and the config contains secrets of the
 // cluster. Machines get their first config from the cloud only.
-func (a *Talos) WaitMachineAPI(ctx context.Context, in activities.WaitMachineAPIInput) (cluster.NodeProbe, error) {
-	var last cluster.NodeProbe
+func (a *Talos) WaitMachineAPI(ctx context.Context, in activities.WaitMachineAPIInput) (live.NodeProbe, error) {
+	var last live.NodeProbe
 	rec, bundle, err := activities.OpenCluster(ctx, a.Store, in.Ref)
 	if err != nil {
 		return last, err

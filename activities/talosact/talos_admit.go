@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -74,11 +75,11 @@ func nodeAt(m cloud.Machine, address string) cluster.NodeAddress {
 
 // through returns a context for calls that go through the control plane at an address.
 func (f *firewalls) through(ctx context.Context, address string) context.Context {
-	r := cluster.Relay{Address: address}
+	r := live.Relay{Address: address}
 	for _, m := range planesAmong(f.running) {
 		r.Planes = append(r.Planes, m.Private)
 	}
-	return cluster.WithRelay(ctx, r)
+	return live.WithRelay(ctx, r)
 }
 
 // filtering returns the silent machines that answer through a control plane, and the context of such calls.

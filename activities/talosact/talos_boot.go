@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -121,7 +122,7 @@ func (a *Talos) hasBooted(ctx context.Context, in RestartSilentMachineInput) (bo
 	switch {
 	case err != nil && in.Role != cluster.RoleControlPlane:
 		return false, err
-	case slices.ContainsFunc(nodes, func(n cluster.KubeNode) bool { return n.Name == in.Node.Name }):
+	case slices.ContainsFunc(nodes, func(n live.KubeNode) bool { return n.Name == in.Node.Name }):
 		return true, nil
 	}
 	return a.answers(ctx, bundle, in.Node.Address)
@@ -147,14 +148,14 @@ func (a *Talos) checkOutsideEtcd(ctx context.Context, in RestartSilentMachineInp
 	}
 	for _, h := range v.Seen {
 		etcdact.NameMembers(h.Members, []wire.UpgradeTarget{{Node: in.Node}})
-		if slices.ContainsFunc(h.Members, func(m cluster.EtcdMember) bool { return m.Name == in.Node.Name }) {
+		if slices.ContainsFunc(h.Members, func(m live.EtcdMember) bool { return m.Name == in.Node.Name }) {
 			return fault.New(fault.Unsafe, op, "it is a member, which etcd may need for quorum")
 		}
 	}
 	return nil
 }
 
-func (a *Talos) listNodes(ctx context.Context, target wire.KubeTarget) ([]cluster.KubeNode, error) {
+func (a *Talos) listNodes(ctx context.Context, target wire.KubeTarget) ([]live.KubeNode, error) {
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	api, err := a.Kube.Open(ctx, target)

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -16,8 +17,8 @@ import (
 // unprobed is a cluster whose new machine does not answer.
 type unprobed struct{ *fixture.Cluster }
 
-func (unprobed) Probe(context.Context, secrets.Value, string) (cluster.NodeProbe, error) {
-	return cluster.NodeProbe{}, fault.New(fault.Unavailable, "dial", "no answer")
+func (unprobed) Probe(context.Context, secrets.Value, string) (live.NodeProbe, error) {
+	return live.NodeProbe{}, fault.New(fault.Unavailable, "dial", "no answer")
 }
 
 // restartTally is a cloud that counts restarts.

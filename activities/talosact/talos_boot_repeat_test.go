@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -41,16 +42,16 @@ type slowPeers struct {
 	delay   time.Duration
 }
 
-func (p slowPeers) Probe(context.Context, secrets.Value, string) (cluster.NodeProbe, error) {
+func (p slowPeers) Probe(context.Context, secrets.Value, string) (live.NodeProbe, error) {
 	p.machine.mu.Lock()
 	defer p.machine.mu.Unlock()
 	if r := p.machine.restarts; len(r) == 0 || time.Since(r[len(r)-1]) < time.Second {
-		return cluster.NodeProbe{}, fault.New(fault.Unavailable, "dial", "no answer")
+		return live.NodeProbe{}, fault.New(fault.Unavailable, "dial", "no answer")
 	}
-	return cluster.NodeProbe{}, nil
+	return live.NodeProbe{}, nil
 }
 
-func (p slowPeers) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
+func (p slowPeers) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (live.EtcdHealth, error) {
 	time.Sleep(p.delay)
 	return p.Cluster.EtcdHealth(ctx, bundle, address)
 }
@@ -94,9 +95,9 @@ func TestRepeatedRestartOfASilentMachine(t *testing.T) {
 
 // Only a member with a leader lists the others. Without a list, the silent machines may have quorum among themselves.
 func TestRestartWithoutAListOfMembers(t *testing.T) {
-	leaderless, down := cluster.EtcdHealth{Running: true}, cluster.EtcdHealth{}
+	leaderless, down := live.EtcdHealth{Running: true}, live.EtcdHealth{}
 	for name, tc := range map[string]struct {
-		etcd       cluster.EtcdHealth
+		etcd       live.EtcdHealth
 		peerSilent bool
 		want       fault.Kind
 		restarts   int

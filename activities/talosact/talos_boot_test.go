@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -36,12 +37,12 @@ func newFirstBoots(silent ...wire.UpgradeTarget) *firstBoots {
 	return b
 }
 
-func (b *firstBoots) Probe(ctx context.Context, _ secrets.Value, address string) (cluster.NodeProbe, error) {
+func (b *firstBoots) Probe(ctx context.Context, _ secrets.Value, address string) (live.NodeProbe, error) {
 	if b.hangs {
 		<-ctx.Done()
-		return cluster.NodeProbe{}, ctx.Err()
+		return live.NodeProbe{}, ctx.Err()
 	}
-	return cluster.NodeProbe{}, b.OnNode("probe", address, func(*fixture.Node) error { return nil })
+	return live.NodeProbe{}, b.OnNode("probe", address, func(*fixture.Node) error { return nil })
 }
 
 func (b *firstBoots) Open(ctx context.Context, c cluster.Cloud) (cloud.Provider, string, error) {
@@ -149,7 +150,7 @@ func TestRestartSilentMachine(t *testing.T) {
 				b.Nodes[in.Node.Address].Err = tc.refusal
 			}
 			if tc.hasNode {
-				b.ObjectsOf[in.Node.Name] = &cluster.KubeNode{Name: in.Node.Name}
+				b.ObjectsOf[in.Node.Name] = &live.KubeNode{Name: in.Node.Name}
 			}
 			out, err := fixture.Act(t, b.talos().RestartSilentMachine, in)
 			fixture.WantType(t, err, tc.want)

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -71,7 +72,7 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 		return ApplyConfigResult{}, err
 	}
 	tainted := false
-	g.taint = func(ctx context.Context, f cluster.NodeFacts) (err error) {
+	g.taint = func(ctx context.Context, f live.NodeFacts) (err error) {
 		if !tainted {
 			err = a.taint(ctx, in, r.Rec.Spec, f.Taints, settings.Taints)
 			tainted = err == nil
@@ -139,7 +140,7 @@ type configChange struct {
 	wanted, config secrets.Value
 	out            ApplyConfigResult
 	// taint gives the Node object the taints of the config, once.
-	taint func(context.Context, cluster.NodeFacts) error
+	taint func(context.Context, live.NodeFacts) error
 	// undrained is that of the input. refusedAtOnce means that Talos has asked for a reboot.
 	undrained, refusedAtOnce bool
 	// versions are those of the config that differ from the renderer's.
@@ -165,7 +166,7 @@ func (g *configChange) render(ctx context.Context, r *activities.Renderer, t wir
 
 // keepNewer puts the newer versions that a node has into the config. It records those that a control plane is about to get, so
 // that no later machine starts an older API server on what this one stores.
-func (g *configChange) keepNewer(ctx context.Context, r *activities.Renderer, t wire.UpgradeTarget, f cluster.NodeFacts) error {
+func (g *configChange) keepNewer(ctx context.Context, r *activities.Renderer, t wire.UpgradeTarget, f live.NodeFacts) error {
 	version := r.Rec.Pinned.KubernetesVersion
 	if kept := upgradeplan.KeepNewer(g.versions, version, nodeOf(t, f).Components()); kept != g.versions {
 		if err := g.render(ctx, r, t, kept); err != nil {
@@ -212,7 +213,7 @@ func (g *configChange) takeBack(ctx context.Context, r *activities.Renderer, res
 
 // advance does the next step for a node that has just answered. Each call has a new connection, so that answer proves that the
 // running network settings let this worker in.
-func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts, running secrets.Value) (done bool, saw string, err error) {
+func (g *configChange) advance(ctx context.Context, f live.NodeFacts, running secrets.Value) (done bool, saw string, err error) {
 	const tries = "tries its new network settings"
 	if time.Now().Before(g.settled) {
 		return false, tries, nil
@@ -279,7 +280,7 @@ func (g *configChange) send(ctx context.Context, staged bool) (done bool, saw st
 }
 
 // keep makes the running config that of the next boot, too: it confirms a trial, and replaces what a cancelled change has staged.
-func (g *configChange) keep(ctx context.Context, f cluster.NodeFacts, running secrets.Value) error {
+func (g *configChange) keep(ctx context.Context, f live.NodeFacts, running secrets.Value) error {
 	if !g.onTrial && f.NextConfigSHA256 == "" {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -197,7 +198,7 @@ func TestApplyMachineConfigIsLostOrRefused(t *testing.T) {
 			}
 		}},
 		{name: "lost its state", want: fault.Unsafe, words: []string{"maintenance mode", "replaced"}, set: func(s *fixture.Cluster) {
-			s.Nodes[fixture.Workers[0].Node.Address].Facts = cluster.NodeFacts{Stage: "maintenance"}
+			s.Nodes[fixture.Workers[0].Node.Address].Facts = live.NodeFacts{Stage: "maintenance"}
 		}},
 		{name: "bad patch", want: fault.Invalid, words: []string{"spec.talos.patches[0]"}, set: func(s *fixture.Cluster) {
 			s.Rec.Spec.Talos.Patches = append(s.Rec.Spec.Talos.Patches, fixture.Source("p", "bad"))

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
@@ -45,7 +46,7 @@ func (i *Imports) CheckImport(ctx context.Context, in ImportInput) (out CheckImp
 	}
 	silent, differs := make([]string, len(found.Nodes)+1), make([]string, len(found.Nodes))
 	err = attempt.Each(found.Nodes, func(at int, n cluster.NodeToImport) error {
-		var f cluster.NodeFacts
+		var f live.NodeFacts
 		err := tryAgain(ctx, func() (err error) {
 			f, err = activities.ReadFacts(ctx, i.Machines, r.Bundle, wire.UpgradeTarget{Node: n.AddressIn(in.Ref)})
 			return err
@@ -95,7 +96,7 @@ func (i *Imports) askKubernetes(ctx context.Context, ref cluster.Ref) error {
 }
 
 // compare returns how a node differs from the record; empty if it does not.
-func (i *Imports) compare(ctx context.Context, r *activities.Renderer, n cluster.NodeToImport, f cluster.NodeFacts) (string, error) {
+func (i *Imports) compare(ctx context.Context, r *activities.Renderer, n cluster.NodeToImport, f live.NodeFacts) (string, error) {
 	config, _, err := r.Config(ctx, n.Role, n.Record.Group, n.Name, cluster.Components{})
 	if err != nil {
 		return "", err

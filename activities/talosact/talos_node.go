@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -21,8 +22,8 @@ import (
 // PullImageInput names an image for a node.
 type PullImageInput struct {
 	activities.NodeWorkInput
-	Image string             `json:"image"`
-	Space cluster.ImageSpace `json:"space"`
+	Image string          `json:"image"`
+	Space live.ImageSpace `json:"space"`
 }
 
 // PullImage makes a node pull an image unless it has it. With an installer, a control plane also
@@ -34,7 +35,7 @@ func (a *Talos) PullImage(ctx context.Context, in PullImageInput) error {
 		return err
 	}
 	in.Image = r.Rec.InstallerFor(in.Target.Node.Name, in.Image)
-	if err := a.pull(ctx, bundle, in.Target, in.Image, in.Space); err != nil || in.Target.Role != cluster.RoleControlPlane || in.Space != cluster.SystemImage {
+	if err := a.pull(ctx, bundle, in.Target, in.Image, in.Space); err != nil || in.Target.Role != cluster.RoleControlPlane || in.Space != live.SystemImage {
 		return err
 	}
 	config, _, err := r.Config(ctx, in.Target.Role, in.Target.Group, in.Target.Node.Name, cluster.Components{})
@@ -45,10 +46,10 @@ func (a *Talos) PullImage(ctx context.Context, in PullImageInput) error {
 	if err != nil || images.Etcd == "" {
 		return err
 	}
-	return a.pull(ctx, bundle, in.Target, images.Etcd, cluster.SystemImage)
+	return a.pull(ctx, bundle, in.Target, images.Etcd, live.SystemImage)
 }
 
-func (a *Talos) pull(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget, image string, space cluster.ImageSpace) error {
+func (a *Talos) pull(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget, image string, space live.ImageSpace) error {
 	report, stop := attempt.Progress(ctx, "pulling "+image)
 	defer stop()
 	return a.Machines.Pull(ctx, bundle, t.Node.Address, image, space, report)
@@ -77,12 +78,12 @@ func (a *Talos) PullComponentImages(ctx context.Context, in PullComponentsInput)
 	}
 	for _, p := range []struct {
 		image string
-		space cluster.ImageSpace
+		space live.ImageSpace
 	}{
-		{images.Kubelet, cluster.SystemImage},
-		{images.APIServer, cluster.KubernetesImage},
-		{images.ControllerManager, cluster.KubernetesImage},
-		{images.Scheduler, cluster.KubernetesImage},
+		{images.Kubelet, live.SystemImage},
+		{images.APIServer, live.KubernetesImage},
+		{images.ControllerManager, live.KubernetesImage},
+		{images.Scheduler, live.KubernetesImage},
 	} {
 		if p.image == "" {
 			continue
@@ -110,7 +111,7 @@ const installCalls = 3
 // installation would replace the system to roll back to; the result says if there is an earlier one. It waits while
 // an installer runs, and pulls the image again if the node has deleted it. Errors: Invalid and Unsafe when the
 // installer fails or does not start.
-func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.Installation, err error) {
+func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out live.Installation, err error) {
 	rec, bundle, err := activities.OpenCluster(ctx, a.Store, in.Ref)
 	if err != nil {
 		return out, err
@@ -136,7 +137,7 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.
 		case fault.Is(err, fault.Conflict):
 			return false, "an installer is already running", err
 		case fault.Is(err, fault.NotFound) && !pulled:
-			err = a.Machines.Pull(ctx, bundle, in.Target.Node.Address, in.Image, cluster.SystemImage, report)
+			err = a.Machines.Pull(ctx, bundle, in.Target.Node.Address, in.Image, live.SystemImage, report)
 			if pulled = err == nil; !pulled && calls > 0 { // what has stopped the installer, such as a full disk, may stop the pull
 				return failed("the image cannot be pulled again", err)
 			}
@@ -223,15 +224,15 @@ var goingDown = []string{"rebooting", shuttingDown, "upgrading"}
 // RebootInput names a node and the id of the boot to end.
 type RebootInput struct {
 	activities.NodeWorkInput
-	BootID string             `json:"bootID"`
-	Mode   cluster.RebootMode `json:"mode,omitempty"`
+	BootID string          `json:"bootID"`
+	Mode   live.RebootMode `json:"mode,omitempty"`
 }
 
 // RebootNode reboots a node once: if it has another boot id than the given one, it has rebooted
 // already. It returns when the reboot has begun; WaitBooted waits for its end.
 func (a *Talos) RebootNode(ctx context.Context, in RebootInput) error {
 	reboot := func(ctx context.Context, bundle secrets.Value) error {
-		return a.Machines.Reboot(ctx, bundle, in.Target.Node.Address, cmp.Or(in.Mode, cluster.RebootDefault))
+		return a.Machines.Reboot(ctx, bundle, in.Target.Node.Address, cmp.Or(in.Mode, live.RebootDefault))
 	}
 	return a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "reboot", do: reboot, watch: a.Timing.Settle(), again: true})
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -78,7 +78,7 @@ func TestPullImages(t *testing.T) {
 	u := s.Activities()
 	stage := wire.PinnedStage{Spec: s.Rec.Spec, SpecDigest: "x", Pinned: s.Rec.Pinned}
 	fixture.WantType(t, fixture.Do(t, u.PullImage, talosact.PullImageInput{
-		NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Image: "installer", Space: cluster.SystemImage,
+		NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Image: "installer", Space: live.SystemImage,
 	}), "")
 	fixture.WantType(t, fixture.Do(t, u.PullComponentImages, talosact.PullComponentsInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Stage: stage}),
 		"")
@@ -95,7 +95,7 @@ func TestPullImages(t *testing.T) {
 	}
 	s.Hook = func(string, string, bool) error { return fault.New(fault.Invalid, "pull", "there is no image") }
 	fixture.WantType(t, fixture.Do(t, u.PullImage, talosact.PullImageInput{
-		NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Image: "none", Space: cluster.SystemImage,
+		NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Image: "none", Space: live.SystemImage,
 	}), fault.Invalid)
 }
 
@@ -106,27 +106,27 @@ func TestSilentRollback(t *testing.T) {
 	in := talosact.WaitBootedInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), BootID: "boot-0", Want: want}
 	for _, tc := range []struct {
 		name  string
-		facts func(*cluster.NodeFacts)
+		facts func(*live.NodeFacts)
 		want  fault.Kind
 		words []string
 	}{
-		{name: "as wanted", facts: func(f *cluster.NodeFacts) { f.Version, f.Schematic = want.Talos, want.Schematic }},
+		{name: "as wanted", facts: func(f *live.NodeFacts) { f.Version, f.Schematic = want.Talos, want.Schematic }},
 		{
-			name: "old version", facts: func(*cluster.NodeFacts) {}, want: fault.Unsafe,
+			name: "old version", facts: func(*live.NodeFacts) {}, want: fault.Unsafe,
 			words: []string{"demo-worker-1", "booted the old slot: runs v1.13.5 with schematic aaaaaaaaaaaa, wanted v1.14.1 with schematic bbbbbbbbbbbb"},
 		},
-		{name: "old schematic", facts: func(f *cluster.NodeFacts) { f.Version = want.Talos }, want: fault.Unsafe, words: []string{"booted the old slot"}},
-		{name: "the same boot", facts: func(f *cluster.NodeFacts) { f.BootID = "boot-0" }, want: fault.NotYet, words: []string{"has not rebooted"}},
+		{name: "old schematic", facts: func(f *live.NodeFacts) { f.Version = want.Talos }, want: fault.Unsafe, words: []string{"booted the old slot"}},
+		{name: "the same boot", facts: func(f *live.NodeFacts) { f.BootID = "boot-0" }, want: fault.NotYet, words: []string{"has not rebooted"}},
 		{
-			name: "old and not ready", facts: func(f *cluster.NodeFacts) { f.Ready, f.Unmet = false, []string{"services: kubelet"} }, want: fault.NotYet,
+			name: "old and not ready", facts: func(f *live.NodeFacts) { f.Ready, f.Unmet = false, []string{"services: kubelet"} }, want: fault.NotYet,
 			words: []string{"not ready: services: kubelet"},
 		},
 		{
-			name: "schematic not told", facts: func(f *cluster.NodeFacts) { f.Version, f.Schematic = want.Talos, "" }, want: fault.NotYet,
+			name: "schematic not told", facts: func(f *live.NodeFacts) { f.Version, f.Schematic = want.Talos, "" }, want: fault.NotYet,
 			words: []string{"does not report its schematic"},
 		},
 		{
-			name: "lost its state", facts: func(f *cluster.NodeFacts) { *f = cluster.NodeFacts{Stage: "maintenance"} }, want: fault.NotYet,
+			name: "lost its state", facts: func(f *live.NodeFacts) { *f = live.NodeFacts{Stage: "maintenance"} }, want: fault.NotYet,
 			words: []string{"maintenance mode"},
 		},
 	} {
@@ -237,11 +237,11 @@ func TestPullImageWithEtcd(t *testing.T) {
 	u := s.Activities()
 	for _, target := range []wire.UpgradeTarget{fixture.Planes[0], fixture.Workers[0]} {
 		fixture.WantType(t, fixture.Do(t, u.PullImage, talosact.PullImageInput{
-			NodeWorkInput: fixture.WorkOn(target), Image: "factory/installer:v1.14.1", Space: cluster.SystemImage,
+			NodeWorkInput: fixture.WorkOn(target), Image: "factory/installer:v1.14.1", Space: live.SystemImage,
 		}), "")
 	}
 	fixture.WantType(t, fixture.Do(t, u.PullImage, talosact.PullImageInput{
-		NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Image: "factory/installer:v1.14.0", Space: cluster.SystemImage,
+		NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Image: "factory/installer:v1.14.0", Space: live.SystemImage,
 	}), "")
 	if s.Count("pull") != 4 || s.Count("pull registry:5000/etcd:v3 system 192.0.2.1") != 1 {
 		t.Errorf("pulled %v", s.Calls)

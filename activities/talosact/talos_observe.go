@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -141,12 +142,12 @@ func servesGroup(rec cluster.Record, n upgradeplan.UpgradeNode) bool {
 }
 
 // observe reads the state of one node. An error becomes its Problem.
-func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget) (upgradeplan.UpgradeNode, cluster.NodeFacts) {
+func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget) (upgradeplan.UpgradeNode, live.NodeFacts) {
 	f, err := activities.ReadFacts(ctx, a.Machines, bundle, t)
 	n := nodeOf(t, f)
 	switch {
 	case err != nil:
-		n = nodeOf(t, cluster.NodeFacts{})
+		n = nodeOf(t, live.NodeFacts{})
 		n.Problem, n.Silent = err.Error(), fault.Is(err, fault.Unavailable)
 	case f.Stage == activities.StageMaintenance:
 		n.Problem = "waits for a config (maintenance mode)"
@@ -156,7 +157,7 @@ func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t wire.Upgrad
 	return n, f
 }
 
-func nodeOf(t wire.UpgradeTarget, f cluster.NodeFacts) upgradeplan.UpgradeNode {
+func nodeOf(t wire.UpgradeTarget, f live.NodeFacts) upgradeplan.UpgradeNode {
 	return upgradeplan.UpgradeNode{
 		Machine: t.Node.MachineID, Name: t.Node.Name, Group: t.Group, Role: t.Role,
 		Ready: f.Ready, Stage: f.Stage, Unmet: f.Unmet, BootID: f.BootID, Talos: f.Version, Schematic: f.Schematic,

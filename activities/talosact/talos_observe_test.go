@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -18,7 +19,7 @@ import (
 func TestObserveNodes(t *testing.T) {
 	s := fixture.New()
 	s.Silent(fixture.Workers[1])
-	s.Nodes["192.0.2.3"].Facts = cluster.NodeFacts{Stage: "maintenance"}
+	s.Nodes["192.0.2.3"].Facts = live.NodeFacts{Stage: "maintenance"}
 	s.ObjectsOf["demo-worker-1"].Cordoned = true
 	delete(s.ObjectsOf, "demo-cp-1")
 	in := talosact.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.All}

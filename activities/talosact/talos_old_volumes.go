@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 )
 
@@ -20,8 +21,8 @@ type OldVolumesInput struct {
 	Ref   cluster.Ref           `json:"ref"`
 	Nodes []cluster.NodeAddress `json:"nodes"`
 	// Lose is the consent of the restore, and Command the one that repeats it.
-	Lose    cluster.LossConsent `json:"lose,omitempty"`
-	Command remedy.Remedy       `json:"command"`
+	Lose    live.LossConsent `json:"lose,omitempty"`
+	Command remedy.Remedy    `json:"command"`
 	// Restored says that Kubernetes serves again, and has to answer.
 	Restored bool `json:"restored,omitempty"`
 }
@@ -56,11 +57,11 @@ func (a *Talos) CheckOldVolumes(ctx context.Context, in OldVolumesInput) error {
 	if err := in.refusal(nodes, volumes); err != nil {
 		return err
 	}
-	if unread == nil || !in.Restored || slices.Contains(in.Lose, cluster.UnknownVolumes) {
+	if unread == nil || !in.Restored || slices.Contains(in.Lose, live.UnknownVolumes) {
 		return ctx.Err()
 	}
 	return fault.New(fault.NotYet, "check the old control planes for local volumes", "%s; to delete them without that check: %s",
-		unread, remedy.Losing(in.Command, in.Lose.With(cluster.LossConsent{cluster.UnknownVolumes})...))
+		unread, remedy.Losing(in.Command, in.Lose.With(live.LossConsent{live.UnknownVolumes})...))
 }
 
 // refusal names the volumes that the consent lacks, with one command for all of them. It is nil if there are none.
@@ -69,7 +70,7 @@ func (in OldVolumesInput) refusal(nodes []activities.CheckedNode, volumes map[st
 	all := in.Lose
 	for _, n := range nodes {
 		if lacks := in.Lose.Lacks(n.Name, volumes[n.Name]); len(lacks) > 0 {
-			found, all = append(found, n.Name+" ("+repairplan.DescribeClaims(lacks)+")"), all.With(cluster.LossNames(lacks))
+			found, all = append(found, n.Name+" ("+repairplan.DescribeClaims(lacks)+")"), all.With(live.LossNames(lacks))
 		}
 	}
 	if len(found) == 0 {

@@ -17,7 +17,7 @@ import (
 	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -53,19 +53,19 @@ func (n *slowNode) Bootstrap(ctx context.Context, _ secrets.Value, _ string) err
 	return n.call(ctx)
 }
 
-func (n *slowNode) EtcdHealth(context.Context, secrets.Value, string) (cluster.EtcdHealth, error) {
-	return cluster.EtcdHealth{Running: n.acted(), Leader: 1}, nil
+func (n *slowNode) EtcdHealth(context.Context, secrets.Value, string) (live.EtcdHealth, error) {
+	return live.EtcdHealth{Running: n.acted(), Leader: 1}, nil
 }
 
 func (n *slowNode) Rollback(ctx context.Context, _ secrets.Value, _ string) error { return n.call(ctx) }
 
-func (n *slowNode) Reboot(ctx context.Context, _ secrets.Value, _ string, _ cluster.RebootMode) error {
+func (n *slowNode) Reboot(ctx context.Context, _ secrets.Value, _ string, _ live.RebootMode) error {
 	return n.call(ctx)
 }
 
-func (n *slowNode) Facts(_ context.Context, _ secrets.Value, address string) (cluster.NodeFacts, error) {
+func (n *slowNode) Facts(_ context.Context, _ secrets.Value, address string) (live.NodeFacts, error) {
 	at := slices.IndexFunc(fixture.All, func(t wire.UpgradeTarget) bool { return t.Node.Address == address })
-	f := cluster.NodeFacts{Hostname: fixture.All[at].Node.Name, BootID: "boot-0", Stage: "booting"}
+	f := live.NodeFacts{Hostname: fixture.All[at].Node.Name, BootID: "boot-0", Stage: "booting"}
 	if n.acted() {
 		f.BootID = "boot-1"
 	}

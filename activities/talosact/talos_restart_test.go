@@ -7,7 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -155,7 +155,7 @@ func TestRebootTwiceAtOnce(t *testing.T) {
 	for i := range errs {
 		both.Go(func() {
 			errs[i] = fixture.Do(t, u.RebootNode,
-				talosact.RebootInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), BootID: "boot-0", Mode: cluster.RebootPowerCycle})
+				talosact.RebootInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), BootID: "boot-0", Mode: live.RebootPowerCycle})
 		})
 	}
 	both.Wait()

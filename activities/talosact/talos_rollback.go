@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -92,7 +93,7 @@ func (a *Talos) condition(ctx context.Context, bundle secrets.Value, t wire.Upgr
 }
 
 // readsConfigAfter returns an error (Unsafe) when a version of Talos cannot read the config with which a node boots next.
-func (a *Talos) readsConfigAfter(ctx context.Context, r *activities.Renderer, in CheckRollbackInput, f cluster.NodeFacts, other string) error {
+func (a *Talos) readsConfigAfter(ctx context.Context, r *activities.Renderer, in CheckRollbackInput, f live.NodeFacts, other string) error {
 	t := in.Target
 	reading, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()

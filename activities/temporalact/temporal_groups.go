@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -60,7 +61,7 @@ type ReplaceInput struct {
 	// Named means that a person has named the node.
 	Named bool `json:"named,omitempty"`
 	// Lose names the local volumes that may be lost.
-	Lose cluster.LossConsent `json:"lose,omitempty"`
+	Lose live.LossConsent `json:"lose,omitempty"`
 	// InPlace means that a worker node is drained and gives its machine back first, and that its replacement takes that one.
 	InPlace bool `json:"inPlace,omitempty"`
 	// By is the name of the new machine, for a wait that must fail if the group loses that one, too.

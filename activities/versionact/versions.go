@@ -75,7 +75,7 @@ type ResolveUpgradeResult struct {
 	Renewed []string `json:"renewed,omitempty"`
 	// InPlace are the groups for whose replacements a pool has no free machine, and that can take their own machines again.
 	InPlace []string `json:"inPlace,omitempty"`
-	// Trials has the groups and nodes whose patches can cut nodes off, with their cluster.GroupConfig.Trial.
+	// Trials has the groups and nodes whose patches can cut nodes off, with their live.GroupConfig.Trial.
 	Trials map[string]string `json:"trials,omitempty"`
 	// Fix says how the change takes back an earlier one.
 	Fix upgradeplan.FixKind `json:"back,omitempty"`

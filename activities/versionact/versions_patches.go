@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -18,14 +19,14 @@ import (
 type patchEffects struct {
 	// renewed are the groups that the spec or an unfinished change renews, and replaced those in which it may replace a machine.
 	renewed, replaced []string
-	// trials has the cluster.GroupConfig.Trial of the groups and nodes that have one.
+	// trials has the live.GroupConfig.Trial of the groups and nodes that have one.
 	trials map[string]string
 }
 
 // checkPatches returns the effects of the patches of a spec. Errors: Invalid if they change what the cluster has to keep.
 func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cluster.Spec, machines []cloud.Machine) (out patchEffects, err error) {
 	groups, err := v.Configs.Patches(ctx, rec, want, existing{Versions: v, rec: rec, machines: machines})
-	if refused := cluster.RefusedConfigs(groups); len(refused) > 0 {
+	if refused := live.RefusedConfigs(groups); len(refused) > 0 {
 		return out, fault.Wrap(fault.Invalid, "check the patches", activities.ProblemList(refused))
 	}
 	for _, id := range rec.GroupWorkflows {

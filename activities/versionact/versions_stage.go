@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -209,7 +210,7 @@ func tryFirstDocuments(ctx context.Context, recorded, stage *activities.Renderer
 
 // pinned returns an error for a config whose patches set another version of a component: its nodes
 // would never run the wanted one.
-func pinned(images cluster.Images, group, version string) error {
+func pinned(images live.Images, group, version string) error {
 	for _, c := range []struct{ name, image string }{
 		{upgradeplan.ComponentAPIServer, images.APIServer},
 		{upgradeplan.ComponentControllerManager, images.ControllerManager},

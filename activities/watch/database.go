@@ -13,13 +13,14 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // seeDatabase returns the state of the database of a cluster with kine, and of the API servers that use it. It returns the known one
 // while the store cannot be read. silent says that the Kubernetes API does not answer.
-func (w *Watch) seeDatabase(ctx context.Context, in WatchNodesInput, silent bool) cluster.DatabaseHealth {
+func (w *Watch) seeDatabase(ctx context.Context, in WatchNodesInput, silent bool) live.DatabaseHealth {
 	known := in.Known.Database
 	if !in.Etcd || w.Databases == nil {
 		return known
@@ -36,7 +37,7 @@ func (w *Watch) seeDatabase(ctx context.Context, in WatchNodesInput, silent bool
 	if err := w.protectWorkers(ctx, rec, out.WentBack); err != nil {
 		activity.GetLogger(ctx).Warn("the database has gone back, and the worker nodes are not protected yet", "cluster", rec.Ref.Name, "error", err)
 	}
-	if out.WentBack = cmp.Or(out.WentBack, known.WentBack); time.Since(out.WentBack) > cluster.WentBackShown {
+	if out.WentBack = cmp.Or(out.WentBack, known.WentBack); time.Since(out.WentBack) > live.WentBackShown {
 		out.WentBack = time.Time{}
 	}
 	if !out.Outage(silent) {

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -17,8 +18,8 @@ import (
 // databaseProbe asks the database of kine, or its replica, without the control planes.
 type databaseProbe struct{ databases *activities.DatabaseClients }
 
-func (p databaseProbe) ask(ctx context.Context, rec cluster.Record, k activities.KineSettings, known cluster.DatabaseHealth) cluster.DatabaseHealth {
-	var out cluster.DatabaseHealth
+func (p databaseProbe) ask(ctx context.Context, rec cluster.Record, k activities.KineSettings, known live.DatabaseHealth) live.DatabaseHealth {
+	var out live.DatabaseHealth
 	if rec.Spec.HasReplica() {
 		out = p.askReplica(ctx, k, known)
 	} else {
@@ -30,10 +31,10 @@ func (p databaseProbe) ask(ctx context.Context, rec cluster.Record, k activities
 
 // askDatabase waits for a read and for a write as long as for the Kubernetes API, since an attempt asks all twice. The known risks
 // stay until it answers.
-func (p databaseProbe) askDatabase(ctx context.Context, db secrets.Database, ref cluster.Ref, known []cluster.DatabaseRisk) cluster.DatabaseHealth {
+func (p databaseProbe) askDatabase(ctx context.Context, db secrets.Database, ref cluster.Ref, known []live.DatabaseRisk) live.DatabaseHealth {
 	reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
-	out := cluster.DatabaseHealth{Address: db.Address(), CAExpires: db.CAExpiring(time.Now()), Risks: known}
+	out := live.DatabaseHealth{Address: db.Address(), CAExpires: db.CAExpiring(time.Now()), Risks: known}
 	has, err := p.databases.Inspect(reading, db)
 	foreign := err == nil && (has.Owner.UID != ref.UID || !has.Objects || has.Emptied)
 	if err == nil {
@@ -51,14 +52,14 @@ func (p databaseProbe) askDatabase(ctx context.Context, db secrets.Database, ref
 		return out
 	}
 	if out.Fault = activities.DatabaseFaultOf(err); foreign {
-		out.Fault = cluster.DatabaseUnusable
+		out.Fault = live.DatabaseUnusable
 	}
 	out.Error = strings.TrimPrefix(fault.MessageOf(err), cluster.KineURLField+": ")
 	return out
 }
 
 // askReplica is askDatabase for a database on the control plane.
-func (p databaseProbe) askReplica(ctx context.Context, k activities.KineSettings, was cluster.DatabaseHealth) cluster.DatabaseHealth {
+func (p databaseProbe) askReplica(ctx context.Context, k activities.KineSettings, was live.DatabaseHealth) live.DatabaseHealth {
 	known, risks := was.Replica, was.Risks
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
@@ -81,5 +82,5 @@ func (p databaseProbe) askReplica(ctx context.Context, k activities.KineSettings
 	case has.IsBehind(now):
 		health.Fault, health.Error, health.Since = cluster.ReplicaBehind, plan.LastWrite(has), cmp.Or(has.Written, known.Since, now)
 	}
-	return cluster.DatabaseHealth{Address: has.Address, Replica: health, WentBack: has.Restored, CAExpires: k.Database.CAExpiring(now), Risks: risks}
+	return live.DatabaseHealth{Address: has.Address, Replica: health, WentBack: has.Restored, CAExpires: k.Database.CAExpiring(now), Risks: risks}
 }

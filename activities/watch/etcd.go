@@ -9,7 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/etcdact"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // nodesPerEtcd is how many reads of the nodes there are for each read of etcd, which needs a connection to every control plane, and
@@ -22,7 +22,7 @@ func (in WatchNodesInput) isEtcdsTurn(ctx context.Context) bool {
 
 // seeEtcd returns the problems of etcd on which its members agree. It returns the known ones while they do not answer, have no
 // leader or differ: that proves nothing. The end of a problem is looked for at each read.
-func (w *Watch) seeEtcd(ctx context.Context, in WatchNodesInput) []cluster.EtcdProblem {
+func (w *Watch) seeEtcd(ctx context.Context, in WatchNodesInput) []live.EtcdProblem {
 	if !in.Etcd || len(in.Known.Etcd) == 0 && !in.isEtcdsTurn(ctx) {
 		return in.Known.Etcd
 	}
@@ -35,18 +35,18 @@ func (w *Watch) seeEtcd(ctx context.Context, in WatchNodesInput) []cluster.EtcdP
 	if err != nil || v.Leader == "" || v.Split != "" {
 		return in.Known.Etcd
 	}
-	var out []cluster.EtcdProblem
+	var out []live.EtcdProblem
 	_, absent := v.Compare(activities.NodeNames(nodes))
 	for _, name := range absent {
-		out = append(out, cluster.EtcdProblem{Node: name})
+		out = append(out, live.EtcdProblem{Node: name})
 	}
 	for _, name := range v.Learners {
 		if slices.Contains(activities.NodeNames(nodes), name) {
-			out = append(out, cluster.EtcdProblem{Node: name, Learner: true})
+			out = append(out, live.EtcdProblem{Node: name, Learner: true})
 		}
 	}
 	for _, alarm := range v.Alarms {
-		out = append(out, cluster.EtcdProblem{Alarm: alarm, Advice: v.AlarmAdvice(rec.Ref.Name, nodes)})
+		out = append(out, live.EtcdProblem{Alarm: alarm, Advice: v.AlarmAdvice(rec.Ref.Name, nodes)})
 	}
 	return out
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -14,26 +15,26 @@ import (
 func TestWatchNodesReadsEtcd(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(s *fixture.Cluster)
-		known  []cluster.EtcdProblem
-		want   []cluster.EtcdProblem
+		known  []live.EtcdProblem
+		want   []live.EtcdProblem
 	}{
 		"healthy": {func(*fixture.Cluster) {}, nil, nil},
 		"a member has left": {func(s *fixture.Cluster) {
 			for _, n := range s.Nodes {
 				n.Etcd.Members = n.Etcd.Members[:min(2, len(n.Etcd.Members))]
 			}
-		}, nil, []cluster.EtcdProblem{{Node: "demo-cp-3"}}},
+		}, nil, []live.EtcdProblem{{Node: "demo-cp-3"}}},
 		"an alarm": {func(s *fixture.Cluster) {
-			s.Alarms(cluster.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: 1})
-		}, nil, []cluster.EtcdProblem{{
+			s.Alarms(live.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: 1})
+		}, nil, []live.EtcdProblem{{
 			Alarm:  "CORRUPT on member 1 (demo-cp-1)",
 			Advice: "the data on demo-cp-1 differs from that of the other members, so replace it with: ichor replace demo demo-cp-1",
 		}}},
-		"a learner":                       {func(s *fixture.Cluster) { s.Learner(2) }, nil, []cluster.EtcdProblem{{Node: "demo-cp-3", Learner: true}}},
-		"it has ended, between two turns": {func(*fixture.Cluster) {}, []cluster.EtcdProblem{{Node: "demo-cp-3"}}, nil},
+		"a learner":                       {func(s *fixture.Cluster) { s.Learner(2) }, nil, []live.EtcdProblem{{Node: "demo-cp-3", Learner: true}}},
+		"it has ended, between two turns": {func(*fixture.Cluster) {}, []live.EtcdProblem{{Node: "demo-cp-3"}}, nil},
 		"no leader proves nothing": {func(s *fixture.Cluster) {
 			s.Lead(0)
-		}, []cluster.EtcdProblem{{Node: "demo-cp-3"}}, []cluster.EtcdProblem{{Node: "demo-cp-3"}}},
+		}, []live.EtcdProblem{{Node: "demo-cp-3"}}, []live.EtcdProblem{{Node: "demo-cp-3"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fixture.New()
@@ -42,7 +43,7 @@ func TestWatchNodesReadsEtcd(t *testing.T) {
 			}
 			tc.change(s)
 			w := &Watch{Kube: s.Activities().Clients, Timing: fixture.Quick}
-			got, err := fixture.Act(t, func(ctx context.Context, in WatchNodesInput) ([]cluster.EtcdProblem, error) {
+			got, err := fixture.Act(t, func(ctx context.Context, in WatchNodesInput) ([]live.EtcdProblem, error) {
 				in.read = 1 + int32(len(tc.known))
 				return w.seeEtcd(ctx, in), nil
 			},

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/cloudact"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -15,11 +15,11 @@ const mostFaults = 10
 
 // seeFaults returns the faults of a pool's machines. All are read as often as etcd, and those with a fault each time. One that is down or
 // does not answer keeps the known ones.
-func (w *Watch) seeFaults(ctx context.Context, in WatchNodesInput, down []string) (out []cluster.MachineFault) {
+func (w *Watch) seeFaults(ctx context.Context, in WatchNodesInput, down []string) (out []live.MachineFault) {
 	if !in.Cloud.HasPool() {
 		return nil
 	}
-	known := map[string][]cluster.MachineFault{}
+	known := map[string][]live.MachineFault{}
 	for _, f := range in.Known.Faults {
 		known[f.Node] = append(known[f.Node], f)
 	}
@@ -36,7 +36,7 @@ func (w *Watch) seeFaults(ctx context.Context, in WatchNodesInput, down []string
 		defer cancel()
 		found, _ := cloudact.MachineFaults(ctx, w.Clouds, in.Cloud, in.Cluster, due) // an error is no answer
 		for name, faults := range found {
-			known[name] = slices.DeleteFunc(faults, func(f cluster.MachineFault) bool { return f.Kind == cluster.FaultNoDisk })
+			known[name] = slices.DeleteFunc(faults, func(f live.MachineFault) bool { return f.Kind == live.FaultNoDisk })
 		}
 	}
 	for _, name := range plan.SortedKeys(known) {

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -19,7 +20,7 @@ func TestLeftHolds(t *testing.T) {
 	const name, old = "demo-worker-a", "demo-worker-old"
 	for _, tc := range []struct {
 		holder string
-		others []cluster.KubeNode
+		others []live.KubeNode
 		left   bool
 		kind   fault.Kind
 	}{
@@ -27,23 +28,23 @@ func TestLeftHolds(t *testing.T) {
 		{holder: "runs"},
 		{holder: "unknown", kind: fault.Unavailable},
 		{holder: "ended", left: true},
-		{holder: cluster.ReplacementHolder(old), others: []cluster.KubeNode{{Name: old, Deleting: true}}},
-		{holder: cluster.ReplacementHolder(old), others: []cluster.KubeNode{{Name: old}}, left: true},
+		{holder: cluster.ReplacementHolder(old), others: []live.KubeNode{{Name: old, Deleting: true}}},
+		{holder: cluster.ReplacementHolder(old), others: []live.KubeNode{{Name: old}}, left: true},
 		{holder: cluster.ReplacementHolder(old), left: true},
 	} {
 		t.Run(tc.holder, func(t *testing.T) {
-			nodes := append([]cluster.KubeNode{{Name: name, Ready: true, Cordoned: true, Holder: tc.holder, HolderCordoned: true}}, tc.others...)
-			var seen []cluster.LeftHold
+			nodes := append([]live.KubeNode{{Name: name, Ready: true, Cordoned: true, Holder: tc.holder, HolderCordoned: true}}, tc.others...)
+			var seen []live.LeftHold
 			var released []string
 			if tc.left {
-				seen, released = []cluster.LeftHold{{Node: name, Holder: tc.holder, Cordoned: true}}, []string{"release " + name + " " + tc.holder}
+				seen, released = []live.LeftHold{{Node: name, Holder: tc.holder, Cordoned: true}}, []string{"release " + name + " " + tc.holder}
 			}
 			if diff := cmp.Diff(seen, watchedHolds(t, nodes)); diff != "" {
 				t.Errorf("seen (-want +got):\n%s", diff)
 			}
 
 			s := fixture.New()
-			s.ObjectsOf = map[string]*cluster.KubeNode{}
+			s.ObjectsOf = map[string]*live.KubeNode{}
 			for i := range nodes {
 				s.ObjectsOf[nodes[i].Name] = &nodes[i]
 			}
@@ -56,14 +57,14 @@ func TestLeftHolds(t *testing.T) {
 			}
 		})
 	}
-	want := []cluster.LeftHold{{Node: name, Cordoned: true}}
-	if diff := cmp.Diff(want, watchedHolds(t, []cluster.KubeNode{{Name: name, Ready: true, Deleting: true}})); diff != "" {
+	want := []live.LeftHold{{Node: name, Cordoned: true}}
+	if diff := cmp.Diff(want, watchedHolds(t, []live.KubeNode{{Name: name, Ready: true, Deleting: true}})); diff != "" {
 		t.Errorf("a member that is cordoned for a deletion (-want +got):\n%s", diff)
 	}
 }
 
 // watchedHolds returns what a watch of the node "demo-worker-a" sees.
-func watchedHolds(t *testing.T, nodes []cluster.KubeNode) []cluster.LeftHold {
+func watchedHolds(t *testing.T, nodes []live.KubeNode) []live.LeftHold {
 	t.Helper()
 	s := &fixture.Group{NodeObjects: nodes}
 	w := &Watch{Kube: s.Kube().Clients, Timing: wire.Timing{Nodes: 3 * time.Millisecond}}

@@ -9,11 +9,12 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // listNodes lists the nodes of a cluster. Imported members have the provider IDs of their machines, whichever they have in Kubernetes. An ID
 // can never be changed, and only the autoscaler needs one. So a node that lacks it gets it only once its group may change its size.
-func (w *Watch) listNodes(ctx context.Context, target wire.KubeTarget, api activities.KubeAPI, facts []wire.MemberFact) ([]cluster.KubeNode, error) {
+func (w *Watch) listNodes(ctx context.Context, target wire.KubeTarget, api activities.KubeAPI, facts []wire.MemberFact) ([]live.KubeNode, error) {
 	nodes, err := w.Kube.List(ctx, target, api)
 	if err != nil {
 		return nil, err
@@ -22,7 +23,7 @@ func (w *Watch) listNodes(ctx context.Context, target wire.KubeTarget, api activ
 	for _, f := range facts {
 		wanted[f.Name] = f.ProviderID
 	}
-	differs := func(n cluster.KubeNode) bool { return wanted[n.Name] != "" && n.ProviderID != wanted[n.Name] }
+	differs := func(n live.KubeNode) bool { return wanted[n.Name] != "" && n.ProviderID != wanted[n.Name] }
 	if target.Kubeconfig != "" || !slices.ContainsFunc(nodes, differs) {
 		return nodes, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // InspectGroupInput has the state of a node group as its workflow knows it.
@@ -158,7 +159,7 @@ func (w *Watch) checkNodes(
 	}
 	for _, f := range facts {
 		ready := false
-		at := slices.IndexFunc(nodes, func(n cluster.KubeNode) bool { return n.Name == f.Name })
+		at := slices.IndexFunc(nodes, func(n live.KubeNode) bool { return n.Name == f.Name })
 		if at >= 0 {
 			ready, _ = joined(nodes[at], f.ProviderID)
 		}
@@ -174,7 +175,7 @@ func (w *Watch) checkNodes(
 // least returns the smaller of o and the resources of a member's node, for each resource. A node that is no model,
 // or has not reported its resources, is ignored. GPUs are left out, since their device plugin reports them
 // late.
-func (m Models) least(o *Observed, member string, n cluster.KubeNode) *Observed {
+func (m Models) least(o *Observed, member string, n live.KubeNode) *Observed {
 	flavor := n.Labels[cloudact.FlavorLabel] // the group does not know that of an adopted or resized machine
 	other := slices.Contains(m.Except, member) || m.Flavor != "" && flavor != "" && flavor != m.Flavor
 	if other || n.Capacity.MemoryBytes == 0 || n.Allocatable.MemoryBytes == 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/catalog"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // updateNodes updates running members with the state of their nodes, and returns the smallest
@@ -53,7 +53,7 @@ func (w *Watch) updateNodes(
 		if waitsForNode(facts[i]) {
 			facts[i].Detail = "no Node object yet"
 		}
-		at := slices.IndexFunc(nodes, func(n cluster.KubeNode) bool { return n.Name == facts[i].Name })
+		at := slices.IndexFunc(nodes, func(n live.KubeNode) bool { return n.Name == facts[i].Name })
 		if at < 0 || facts[i].State != cloud.MachineRunning {
 			continue
 		}
@@ -75,7 +75,7 @@ func (w *Watch) updateNodes(
 }
 
 // joined reports whether a node has joined completely, and what is missing if not.
-func joined(n cluster.KubeNode, providerID string) (bool, string) {
+func joined(n live.KubeNode, providerID string) (bool, string) {
 	switch {
 	case n.ProviderID != "" && n.ProviderID != providerID:
 		return false, fmt.Sprintf("the node has provider ID %s, the machine %s", n.ProviderID, providerID)

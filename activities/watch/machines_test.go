@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -29,11 +30,11 @@ func fact(id, cloudID string, change ...func(*wire.MemberFact)) wire.MemberFact 
 
 func wasReady(f *wire.MemberFact) { f.Joined, f.NodeReady = true, true }
 
-func KubeNode(id, cloudID string, ready bool, memory int64) cluster.KubeNode {
+func KubeNode(id, cloudID string, ready bool, memory int64) live.KubeNode {
 	r := cluster.NodeResources{MilliCPU: 2000, MemoryBytes: memory, StorageBytes: memory, Pods: 110}
 	a := r
 	a.MemoryBytes -= 10
-	return cluster.KubeNode{Name: "demo-worker-" + id, ProviderID: "fake://" + cloudID, Ready: ready, Capacity: r, Allocatable: a}
+	return live.KubeNode{Name: "demo-worker-" + id, ProviderID: "fake://" + cloudID, Ready: ready, Capacity: r, Allocatable: a}
 }
 
 func TestInspectGroup(t *testing.T) {
@@ -50,7 +51,7 @@ func TestInspectGroup(t *testing.T) {
 		{
 			name: "as it was",
 			s: fixture.Group{
-				Machines: []cloud.Machine{fixture.Machine("a", "1", cloud.MachineRunning)}, NodeObjects: []cluster.KubeNode{KubeNode("a", "1", true, 100)},
+				Machines: []cloud.Machine{fixture.Machine("a", "1", cloud.MachineRunning)}, NodeObjects: []live.KubeNode{KubeNode("a", "1", true, 100)},
 			},
 			known: []wire.MemberFact{fact("a", "1", wasReady)},
 			want: InspectGroupResult{
@@ -68,7 +69,7 @@ func TestInspectGroup(t *testing.T) {
 					fixture.Machine("l", "6", cloud.MachineRunning), fixture.Machine("r", "8", cloud.MachineCreating),
 				},
 				Hidden:      []string{"6"},
-				NodeObjects: []cluster.KubeNode{KubeNode("a", "1", true, 100), KubeNode("n", "4", false, 50)},
+				NodeObjects: []live.KubeNode{KubeNode("a", "1", true, 100), KubeNode("n", "4", false, 50)},
 			},
 			known: []wire.MemberFact{
 				fact("a", "1", wasReady), fact("f", "3", wasReady), fact("gone", "7", wasReady), fact("l", "6", wasReady),
@@ -97,7 +98,7 @@ func TestInspectGroup(t *testing.T) {
 			name: "a node of another machine with the same name",
 			s: fixture.Group{
 				Machines:    []cloud.Machine{fixture.Machine("a", "1", cloud.MachineRunning)},
-				NodeObjects: []cluster.KubeNode{{Name: "demo-worker-a", ProviderID: "fake://other", Ready: true}},
+				NodeObjects: []live.KubeNode{{Name: "demo-worker-a", ProviderID: "fake://other", Ready: true}},
 			},
 			known: []wire.MemberFact{fact("a", "1", wasReady)},
 			want:  InspectGroupResult{NotReady: []string{"a"}},
@@ -109,7 +110,7 @@ func TestInspectGroup(t *testing.T) {
 					fixture.Machine("a", "1", cloud.MachineRunning), fixture.Machine("b", "2", cloud.MachineRunning),
 					fixture.Machine("g", "c", cloud.MachineRunning), fixture.Machine("z", "3", cloud.MachineRunning),
 				},
-				NodeObjects: []cluster.KubeNode{
+				NodeObjects: []live.KubeNode{
 					KubeNode("a", "1", true, 200), KubeNode("b", "2", true, 150), gpu,
 					{Name: "demo-worker-z", ProviderID: "fake://3", Ready: true},
 				},
@@ -202,7 +203,7 @@ func TestWatchGroup(t *testing.T) {
 			name: "not listed yet is not gone",
 			s: fixture.Group{
 				Machines: []cloud.Machine{fixture.Machine("a", "1", cloud.MachineRunning)}, Hidden: []string{"1"},
-				NodeObjects: []cluster.KubeNode{KubeNode("a", "1", true, 100)},
+				NodeObjects: []live.KubeNode{KubeNode("a", "1", true, 100)},
 			},
 			known: []wire.MemberFact{fact("a", "1")},
 			want: WatchGroupResult{
@@ -219,7 +220,7 @@ func TestWatchGroup(t *testing.T) {
 		{
 			name: "a new one may be missing from all that is read",
 			s: fixture.Group{
-				Machines: []cloud.Machine{fixture.Machine("b", "2", cloud.MachineRunning)}, NodeObjects: []cluster.KubeNode{KubeNode("b", "2", true, 0)},
+				Machines: []cloud.Machine{fixture.Machine("b", "2", cloud.MachineRunning)}, NodeObjects: []live.KubeNode{KubeNode("b", "2", true, 0)},
 			},
 			known: []wire.MemberFact{fact("a", "1", fresh), fact("b", "2")},
 			want:  WatchGroupResult{Members: []wire.MemberFact{fact("a", "1", fresh, unseen), fact("b", "2", wasReady)}, Answered: true},
@@ -234,7 +235,7 @@ func TestWatchGroup(t *testing.T) {
 		{
 			name: "through a kubeconfig",
 			s: fixture.Group{
-				Machines: []cloud.Machine{fixture.Machine("a", "1", cloud.MachineRunning)}, NodeObjects: []cluster.KubeNode{KubeNode("a", "1", true, 0)},
+				Machines: []cloud.Machine{fixture.Machine("a", "1", cloud.MachineRunning)}, NodeObjects: []live.KubeNode{KubeNode("a", "1", true, 0)},
 				Values: map[secrets.Ref]string{"env:KUBECONFIG_BODY": "one"},
 			},
 			kube:  fixture.ViaConfig,
@@ -262,7 +263,7 @@ func TestWatchGroupNamesMachines(t *testing.T) {
 	for _, byID := range []bool{true, false} {
 		n := KubeNode("a", "1", true, 0)
 		n.ProviderID, n.Uninitialized = "", true
-		s := &fixture.Group{Machines: []cloud.Machine{fixture.Machine("a", "1", cloud.MachineRunning)}, NodeObjects: []cluster.KubeNode{n}, ByID: byID}
+		s := &fixture.Group{Machines: []cloud.Machine{fixture.Machine("a", "1", cloud.MachineRunning)}, NodeObjects: []live.KubeNode{n}, ByID: byID}
 		got := WatchGroupResult{Members: []wire.MemberFact{fact("a", "1")}}
 		for range 3 { // it tells what has changed, and is asked again
 			err := s.Run(t, func(ctx context.Context) (err error) {
@@ -307,7 +308,7 @@ func (c counting) Open(context.Context, cluster.Record, secrets.Value, string) (
 	return c, nil
 }
 
-func (c counting) Nodes(ctx context.Context) ([]cluster.KubeNode, error) {
+func (c counting) Nodes(ctx context.Context) ([]live.KubeNode, error) {
 	*c.checks++
 	return c.KubeOf.Nodes(ctx)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -29,8 +30,8 @@ func (k oneNode) Open(context.Context, cluster.Record, secrets.Value, string) (a
 	return k, nil
 }
 
-func (k oneNode) Nodes(ctx context.Context) ([]cluster.KubeNode, error) {
-	return []cluster.KubeNode{{Name: "a", Ready: k.list(ctx)}}, nil
+func (k oneNode) Nodes(ctx context.Context) ([]live.KubeNode, error) {
+	return []live.KubeNode{{Name: "a", Ready: k.list(ctx)}}, nil
 }
 
 // restingGroup is a group that waits until it is first woken, and then ends.

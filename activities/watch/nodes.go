@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // WatchNodesInput names nodes that have been ready.
@@ -58,21 +59,21 @@ type NodesSeen struct {
 	// Receivers are those of the cluster's spec, for control planes. Their group keeps them for times without the store.
 	Receivers []cluster.Receiver `json:"receivers,omitempty"`
 	// Etcd are the problems of etcd, as far as it was read.
-	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
+	Etcd []live.EtcdProblem `json:"etcd,omitempty"`
 	// Leaderless are the components of Kubernetes that have no leader, for control planes.
 	Leaderless []string `json:"leaderless,omitempty"`
 	// LockedOut says that the nodes seem to refuse the worker, for control planes.
 	LockedOut bool `json:"lockedOut,omitempty"`
 	// Faults are the first of those of a pool's machines.
-	Faults []cluster.MachineFault `json:"faults,omitempty"`
+	Faults []live.MachineFault `json:"faults,omitempty"`
 	// Database is the state of that of a cluster with kine, for control planes.
-	Database cluster.DatabaseHealth `json:"database,omitzero"`
+	Database live.DatabaseHealth `json:"database,omitzero"`
 	// Backups says that etcd is not backed up any more.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Ending are the nodes whose spot machine the cloud is about to end, sorted.
 	Ending []string `json:"ending,omitempty"`
 	// Holds are the first of the nodes that ended workflows have left held, sorted.
-	Holds []cluster.LeftHold `json:"holds,omitempty"`
+	Holds []live.LeftHold `json:"holds,omitempty"`
 	// Unchanged stands in the place of all that in the answer to Once. Monitored then says that the group may go on with AwaitChange.
 	Unchanged bool `json:"unchanged,omitempty"`
 	Monitored bool `json:"monitored,omitempty"`
@@ -83,15 +84,15 @@ type NodesSeen struct {
 func (s NodesSeen) same(o NodesSeen) bool {
 	return s.Silent == o.Silent && (s.Store == "") == (o.Store == "") && slices.Equal(s.Receivers, o.Receivers) &&
 		(s.Backups == nil) == (o.Backups == nil) && s.Backups.Missing() == o.Backups.Missing() && sameHealth(s.Database, o.Database) &&
-		slices.EqualFunc(s.Faults, o.Faults, cluster.MachineFault.Same) && s.LockedOut == o.LockedOut &&
+		slices.EqualFunc(s.Faults, o.Faults, live.MachineFault.Same) && s.LockedOut == o.LockedOut &&
 		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd) && slices.Equal(s.Holds, o.Holds) && slices.Equal(s.Leaderless, o.Leaderless))
 }
 
 // sameHealth ignores the text of the error, which may differ each time, unless it names the session to end.
-func sameHealth(a, b cluster.DatabaseHealth) bool {
+func sameHealth(a, b live.DatabaseHealth) bool {
 	return a.Address == b.Address && a.Fault == b.Fault && a.Replica.Fault == b.Replica.Fault &&
 		a.WentBack.Equal(b.WentBack) && a.CAExpires.Equal(b.CAExpires) && slices.Equal(a.Risks, b.Risks) &&
-		slices.Equal(a.NotServing, b.NotServing) && slices.Equal(a.Behind, b.Behind) && (a.Fault != cluster.DatabaseBlocked || a.Error == b.Error)
+		slices.Equal(a.NotServing, b.NotServing) && slices.Equal(a.Behind, b.Behind) && (a.Fault != live.DatabaseBlocked || a.Error == b.Error)
 }
 
 // WatchNodes returns the state of nodes if it differs from the known one. Otherwise the attempt ends with NotYet, unless the input

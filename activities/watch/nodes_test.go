@@ -12,23 +12,24 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 func TestWatchNodes(t *testing.T) {
-	ready := []cluster.KubeNode{{Name: "demo-worker-a", Ready: true}, {Name: "demo-worker-b", Ready: true}}
-	down := []cluster.KubeNode{{Name: "demo-worker-a", Ready: true}, {Name: "demo-worker-b"}}
+	ready := []live.KubeNode{{Name: "demo-worker-a", Ready: true}, {Name: "demo-worker-b", Ready: true}}
+	down := []live.KubeNode{{Name: "demo-worker-a", Ready: true}, {Name: "demo-worker-b"}}
 	silent := fault.New(fault.Unavailable, "list nodes", "refused")
 	for _, tc := range []struct {
 		name  string
-		nodes []cluster.KubeNode
+		nodes []live.KubeNode
 		err   error
 		known NodesSeen
 		want  NodesSeen
 		kind  fault.Kind // of the error: NotYet is no change
 	}{
 		{name: "all ready", nodes: ready, kind: fault.NotYet},
-		{name: "names of their own", nodes: []cluster.KubeNode{{Name: "a", Ready: true}, {Name: "b"}}, want: NodesSeen{Down: []string{"b"}}},
+		{name: "names of their own", nodes: []live.KubeNode{{Name: "a", Ready: true}, {Name: "b"}}, want: NodesSeen{Down: []string{"b"}}},
 		{name: "one stops to be", nodes: down, want: NodesSeen{Down: []string{"b"}}},
 		{name: "that is known", nodes: down, known: NodesSeen{Down: []string{"b"}}, kind: fault.NotYet},
 		{name: "it comes back", nodes: ready, known: NodesSeen{Down: []string{"b"}}},

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -51,7 +52,7 @@ func TestWatchNodesReportsEndingMachines(t *testing.T) {
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := &fixture.Group{NodeObjects: []cluster.KubeNode{{Name: "a", Ready: true}, {Name: "b", Ready: true}}}
+			s := &fixture.Group{NodeObjects: []live.KubeNode{{Name: "a", Ready: true}, {Name: "b", Ready: true}}}
 			w := &Watch{Clouds: spotCloud{s, tc.ending, tc.err}, Kube: s.Kube().Clients, Timing: wire.Timing{Nodes: 3 * time.Millisecond}}
 			in := WatchNodesInput{Cluster: fixture.Ref, Group: "worker", Kube: wire.KubeTarget{Ref: fixture.Ref}, Nodes: []string{"a", "b"}, Known: tc.known}
 			if !tc.onDemand {

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 )
 
@@ -111,7 +112,7 @@ func (w *Watch) findVolumes(ctx context.Context, rec cluster.Record, groups []re
 				n.Volumes = cmp.Or(n.Volumes, "its machine")
 			}
 			g.NotReady[i].Volumes = cmp.Or(repairplan.DescribeClaims(claims[n.Name]), n.Volumes)
-			g.NotReady[i].Lose = strings.Join(cluster.LossNames(claims[n.Name]), " ")
+			g.NotReady[i].Lose = strings.Join(live.LossNames(claims[n.Name]), " ")
 		}
 	}
 	return err
@@ -142,7 +143,7 @@ func (w *Watch) replacement(ctx context.Context, in FindUnreadyInput) *repairpla
 // repairGroup compares the members of a group that have been ready with the Node objects. lossy says that a missing one may have been
 // lost with its volumes.
 func (w *Watch) repairGroup(
-	rec cluster.Record, name string, state activities.GroupState, nodes map[string]cluster.KubeNode, lossy bool,
+	rec cluster.Record, name string, state activities.GroupState, nodes map[string]live.KubeNode, lossy bool,
 ) repairplan.RepairGroup {
 	after, on := cluster.RepairAfter(rec.RepairOf(name))
 	g := repairplan.RepairGroup{Name: name, ControlPlanes: name == cluster.ControlPlaneGroup, After: cmp.Or(after, w.Timing.Repair), Manual: !on}
@@ -174,7 +175,7 @@ func (w *Watch) repairGroup(
 }
 
 // heldBecause returns why repair leaves a node alone, if it does. leased is the workflow that holds its lease.
-func heldBecause(rec cluster.Record, n cluster.KubeNode, leased string, stopped bool) string {
+func heldBecause(rec cluster.Record, n live.KubeNode, leased string, stopped bool) string {
 	switch {
 	case leased != "" && leased != cluster.RepairID(rec.Ref.Name):
 		return leased + " is changing it"
@@ -188,7 +189,7 @@ func heldBecause(rec cluster.Record, n cluster.KubeNode, leased string, stopped 
 	return ""
 }
 
-func hasTaint(n cluster.KubeNode, key string) bool {
+func hasTaint(n live.KubeNode, key string) bool {
 	for _, t := range n.Taints {
 		if t.Key == key {
 			return true

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -74,54 +75,54 @@ func TestFindUnreadyNodes(t *testing.T) {
 	member := func(f *unreadyFixture, change func(*activities.GroupMember)) { change(&f.groups["worker"].Members[0]) }
 	for _, c := range []struct {
 		name   string
-		change func(s *fixture.Cluster, f *unreadyFixture, node *cluster.KubeNode)
+		change func(s *fixture.Cluster, f *unreadyFixture, node *live.KubeNode)
 		want   []repairplan.RepairNode
 		view   func(v *FindUnreadyResult) // changes the wanted result
 	}{
-		{name: "all are ready", change: func(*fixture.Cluster, *unreadyFixture, *cluster.KubeNode) {}},
-		{name: "not ready", want: []repairplan.RepairNode{down}, change: func(_ *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) { n.Ready = false }},
-		{name: "no Node object", want: []repairplan.RepairNode{down}, change: func(s *fixture.Cluster, _ *unreadyFixture, _ *cluster.KubeNode) {
+		{name: "all are ready", change: func(*fixture.Cluster, *unreadyFixture, *live.KubeNode) {}},
+		{name: "not ready", want: []repairplan.RepairNode{down}, change: func(_ *fixture.Cluster, _ *unreadyFixture, n *live.KubeNode) { n.Ready = false }},
+		{name: "no Node object", want: []repairplan.RepairNode{down}, change: func(s *fixture.Cluster, _ *unreadyFixture, _ *live.KubeNode) {
 			delete(s.ObjectsOf, "demo-worker-1")
 		}},
 		{
 			name: "the autoscaler removes it", want: with(func(n *repairplan.RepairNode) { n.Held = "the Cluster Autoscaler is removing it" }),
-			change: func(_ *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) {
+			change: func(_ *fixture.Cluster, _ *unreadyFixture, n *live.KubeNode) {
 				n.Ready, n.Taints = false, []cluster.Taint{{Key: cluster.AutoscalerTaint, Value: "1", Effect: "NoSchedule"}}
 			},
 		},
 		{
 			name: "pinned volumes", want: with(func(n *repairplan.RepairNode) { n.Volumes, n.Lose = "a/1, a/2, a/3 and 1 more", "a/1 a/2 a/3 a/4" }),
-			change: func(s *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) {
+			change: func(s *fixture.Cluster, _ *unreadyFixture, n *live.KubeNode) {
 				n.Ready, s.Pinned = false, map[string][]string{n.Name: {"a/1", "a/2", "a/3", "a/4"}}
 			},
 		},
 		{
 			name: "volumes cannot be listed", view: func(v *FindUnreadyResult) { v.Groups, v.Unknown = nil, "no answer" },
-			change: func(s *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) {
+			change: func(s *fixture.Cluster, _ *unreadyFixture, n *live.KubeNode) {
 				n.Ready, s.PinnedErr = false, errors.New("no answer")
 			},
 		},
 		{
 			name: "cordoned", want: with(func(n *repairplan.RepairNode) { n.Held = "it is cordoned, so it may be under manual maintenance" }),
-			change: func(_ *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) { n.Ready, n.Cordoned = false, true },
+			change: func(_ *fixture.Cluster, _ *unreadyFixture, n *live.KubeNode) { n.Ready, n.Cordoned = false, true },
 		},
 		{
 			name: "leased", want: with(func(n *repairplan.RepairNode) { n.Held = "cluster/demo/node/x is changing it" }),
-			change: func(_ *fixture.Cluster, f *unreadyFixture, n *cluster.KubeNode) {
+			change: func(_ *fixture.Cluster, f *unreadyFixture, n *live.KubeNode) {
 				n.Ready = false
 				member(f, func(m *activities.GroupMember) { m.Leased = "cluster/demo/node/x" })
 			},
 		},
 		{
 			name: "stopped", want: with(func(n *repairplan.RepairNode) { n.Off, n.Starts = true, true }),
-			change: func(_ *fixture.Cluster, f *unreadyFixture, n *cluster.KubeNode) {
+			change: func(_ *fixture.Cluster, f *unreadyFixture, n *live.KubeNode) {
 				n.Ready = false
 				member(f, func(m *activities.GroupMember) { m.Stopped = true })
 			},
 		},
 		{
 			name: "an upgrade runs and the group is paused", want: []repairplan.RepairNode{down},
-			change: func(_ *fixture.Cluster, f *unreadyFixture, n *cluster.KubeNode) {
+			change: func(_ *fixture.Cluster, f *unreadyFixture, n *live.KubeNode) {
 				n.Ready, f.holder = false, "RollingUpgrade"
 				g := f.groups["worker"]
 				g.Paused = "maintenance"
@@ -131,14 +132,14 @@ func TestFindUnreadyNodes(t *testing.T) {
 		},
 		{
 			name: "an upgrade only waits", want: []repairplan.RepairNode{down},
-			change: func(_ *fixture.Cluster, f *unreadyFixture, n *cluster.KubeNode) {
+			change: func(_ *fixture.Cluster, f *unreadyFixture, n *live.KubeNode) {
 				n.Ready, f.holder, f.waits = false, "ApplyCluster", true
 			},
 			view: func(v *FindUnreadyResult) { v.Waiting, v.Replaces = "ApplyCluster", true },
 		},
 		{
 			name: "repair is set", want: []repairplan.RepairNode{down},
-			change: func(s *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) {
+			change: func(s *fixture.Cluster, _ *unreadyFixture, n *live.KubeNode) {
 				n.Ready, s.Rec.Spec.ControlPlane.Repair, s.Rec.Repair = false, cluster.RepairAuto, cluster.RepairAuto
 				s.Rec.Spec.NodeGroups[0].Repair = "20m"
 			},
@@ -147,15 +148,15 @@ func TestFindUnreadyNodes(t *testing.T) {
 			},
 		},
 		{
-			name: "a group does not answer", change: func(_ *fixture.Cluster, f *unreadyFixture, n *cluster.KubeNode) { n.Ready, f.silent = false, "worker" },
+			name: "a group does not answer", change: func(_ *fixture.Cluster, f *unreadyFixture, n *live.KubeNode) { n.Ready, f.silent = false, "worker" },
 			view: func(v *FindUnreadyResult) { v.Groups, v.Silent = v.Groups[:1], []string{"worker"} },
 		},
 		{
-			name: "an empty list of nodes", change: func(s *fixture.Cluster, _ *unreadyFixture, _ *cluster.KubeNode) { clear(s.ObjectsOf) },
+			name: "an empty list of nodes", change: func(s *fixture.Cluster, _ *unreadyFixture, _ *live.KubeNode) { clear(s.ObjectsOf) },
 			view: func(v *FindUnreadyResult) { v.Groups, v.Unknown = nil, "the Kubernetes API lists no nodes" },
 		},
 		{
-			name: "being deleted", change: func(s *fixture.Cluster, _ *unreadyFixture, _ *cluster.KubeNode) { s.Rec.Phase = cluster.PhaseDeleting },
+			name: "being deleted", change: func(s *fixture.Cluster, _ *unreadyFixture, _ *live.KubeNode) { s.Rec.Phase = cluster.PhaseDeleting },
 			view: func(v *FindUnreadyResult) { v.Groups, v.Ended = nil, "the cluster is deleting" },
 		},
 	} {

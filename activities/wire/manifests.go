@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -21,9 +22,9 @@ type AddonProblem struct {
 type DiffUpgradeManifestsResult struct {
 	// Changes are those of the spec's manifests, Bootstrap those of the manifests that Talos
 	// renders. Unchanged objects are listed only if another client has set some of their fields.
-	Changes   []cluster.ObjectChange `json:"changes,omitempty"`
-	Bootstrap []cluster.ObjectChange `json:"bootstrap,omitempty"`
-	Unchanged int                    `json:"unchanged,omitempty"`
+	Changes   []live.ObjectChange `json:"changes,omitempty"`
+	Bootstrap []live.ObjectChange `json:"bootstrap,omitempty"`
+	Unchanged int                 `json:"unchanged,omitempty"`
 	// Same names the first objects of the spec's manifests that the cluster already has as they are.
 	Same []string `json:"same,omitempty"`
 	// Omitted counts the objects beyond the size limit.
@@ -49,11 +50,11 @@ func (r *DiffUpgradeManifestsResult) Note(err error, what string) error {
 }
 
 // Add adds changes to a list up to the size limit, and counts unchanged and omitted objects.
-func (r *DiffUpgradeManifestsResult) Add(to *[]cluster.ObjectChange, changes []cluster.ObjectChange) {
+func (r *DiffUpgradeManifestsResult) Add(to *[]live.ObjectChange, changes []live.ObjectChange) {
 	for _, c := range changes {
 		switch c.Problem = nil; {
 		case c.Change == "": // it is refused
-		case c.Change == cluster.ChangeUnchanged && len(c.Kept) == 0:
+		case c.Change == live.ChangeUnchanged && len(c.Kept) == 0:
 			r.Unchanged++
 		case len(r.Changes)+len(r.Bootstrap) >= MostObjects:
 			r.Omitted++
@@ -90,22 +91,22 @@ type SyncBootstrapResult struct {
 	Foreign []string `json:"foreign,omitempty"`
 	Left    []string `json:"left,omitempty"`
 	// Workloads are those whose rollout has to be awaited.
-	Workloads []cluster.WorkloadRef `json:"workloads,omitempty"`
+	Workloads []live.WorkloadRef `json:"workloads,omitempty"`
 }
 
 // Add lists an object according to its change.
-func (r *SyncBootstrapResult) Add(c cluster.ObjectChange) {
+func (r *SyncBootstrapResult) Add(c live.ObjectChange) {
 	name := c.String()
 	switch c.Change {
-	case cluster.ChangeCreated:
+	case live.ChangeCreated:
 		r.Created = append(r.Created, name)
-	case cluster.ChangeChanged:
+	case live.ChangeChanged:
 		r.Changed = append(r.Changed, name)
-	case cluster.ChangeAbsent:
+	case live.ChangeAbsent:
 		r.Absent = append(r.Absent, name)
-	case cluster.ChangeForeign:
+	case live.ChangeForeign:
 		r.Foreign = append(r.Foreign, name)
-	case cluster.ChangeLeft:
+	case live.ChangeLeft:
 		r.Left = append(r.Left, name)
 	default:
 		r.Unchanged++
@@ -113,9 +114,9 @@ func (r *SyncBootstrapResult) Add(c cluster.ObjectChange) {
 	for _, field := range c.Kept {
 		r.Kept = append(r.Kept, name+": "+field)
 	}
-	ours := c.Change == cluster.ChangeCreated || c.Change == cluster.ChangeChanged || c.Change == cluster.ChangeUnchanged
+	ours := c.Change == live.ChangeCreated || c.Change == live.ChangeChanged || c.Change == live.ChangeUnchanged
 	if ours && (c.Kind == "Deployment" || c.Kind == "DaemonSet") && strings.HasPrefix(c.APIVersion, "apps/") {
-		r.Workloads = append(r.Workloads, cluster.WorkloadRef{Kind: c.Kind, Namespace: c.Namespace, Name: c.Name})
+		r.Workloads = append(r.Workloads, live.WorkloadRef{Kind: c.Kind, Namespace: c.Namespace, Name: c.Name})
 	}
 }
 
@@ -135,9 +136,9 @@ type PruneManifestsResult struct {
 }
 
 // Add lists the objects that were deleted or kept.
-func (r *PruneManifestsResult) Add(changes []cluster.ObjectChange) {
+func (r *PruneManifestsResult) Add(changes []live.ObjectChange) {
 	for _, c := range changes {
-		if c.Change == cluster.ChangeDeleted {
+		if c.Change == live.ChangeDeleted {
 			r.Deleted, r.Count = append(r.Deleted, c.String()), r.Count+1
 		}
 	}
@@ -145,11 +146,11 @@ func (r *PruneManifestsResult) Add(changes []cluster.ObjectChange) {
 }
 
 // KeptOf lists the objects that stay, each with the reason. Definitions are many, and come last.
-func KeptOf(changes []cluster.ObjectChange) []string {
+func KeptOf(changes []live.ObjectChange) []string {
 	var out, definitions []string
 	for _, c := range changes {
 		switch {
-		case c.Why == "" || c.Change == cluster.ChangeTerminating:
+		case c.Why == "" || c.Change == live.ChangeTerminating:
 		case c.Kind == "CustomResourceDefinition":
 			definitions = append(definitions, Clip(c.String()+": "+c.Why))
 		default:
@@ -160,10 +161,10 @@ func KeptOf(changes []cluster.ObjectChange) []string {
 }
 
 // TerminatingOf lists the deleted objects that are not gone.
-func TerminatingOf(changes []cluster.ObjectChange) []string {
+func TerminatingOf(changes []live.ObjectChange) []string {
 	var out []string
 	for _, c := range changes {
-		if c.Change == cluster.ChangeTerminating {
+		if c.Change == live.ChangeTerminating {
 			out = append(out, c.String())
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // Prices has the prices of machines, all in one currency.
@@ -45,14 +46,14 @@ func LoadPrices(path string) (*Prices, error) {
 	}
 	var p Prices
 	pos, err := decode.Into(b, &p)
-	var problems cluster.Problems
+	var problems input.Problems
 	if err != nil && !errors.As(err, &problems) {
 		return nil, fault.Wrap(fault.Invalid, op+" from "+path, err)
 	}
-	var found cluster.Problems
+	var found input.Problems
 	for _, flavor := range slices.Sorted(maps.Keys(p.Flavors)) {
 		if price := p.Flavors[flavor]; !(price > 0) || math.IsInf(price, 0) {
-			found.Add(cluster.JoinField("flavors", flavor), "the price is not a positive number")
+			found.Add(input.JoinField("flavors", flavor), "the price is not a positive number")
 		}
 	}
 	if len(p.Flavors) == 0 && len(problems) == 0 {

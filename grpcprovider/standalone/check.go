@@ -11,6 +11,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -37,18 +39,18 @@ type settings struct {
 }
 
 // Check returns all problems of the file itself, in the order of the file.
-func (f File) Check() cluster.Problems {
+func (f File) Check() input.Problems {
 	_, p := f.resolve()
 	return p
 }
 
-func (f File) resolve() (settings, cluster.Problems) {
-	var p cluster.Problems
+func (f File) resolve() (settings, input.Problems) {
+	var p input.Problems
 	s := settings{
 		name: cmp.Or(f.Cluster, f.ClusterTag), cloud: cmp.Or(f.Cloud, "cloudscale"), clusterTag: f.ClusterTag,
 		kubeconfig: cmp.Or(f.Kubeconfig, KubeconfigInCluster), prices: f.Prices,
 	}
-	if why := cluster.BadClusterName(s.name); why != "" {
+	if why := validate.BadClusterName(s.name); why != "" {
 		field := "cluster"
 		if f.Cluster == "" && f.ClusterTag != "" {
 			field, why = "clusterTag", why+"; it names the cluster unless the field cluster does"
@@ -79,8 +81,8 @@ func (f File) resolve() (settings, cluster.Problems) {
 	switch n := len(f.NodeGroups); {
 	case n == 0:
 		p.Add("nodeGroups", "needs at least one group")
-	case n > cluster.MaxGroups:
-		p.Add("nodeGroups", "has %d groups; the limit is %d", n, cluster.MaxGroups)
+	case n > validate.MaxGroups:
+		p.Add("nodeGroups", "has %d groups; the limit is %d", n, validate.MaxGroups)
 	}
 	seen, adopted := map[string]int{}, map[cluster.Tag]int{}
 	for i, g := range f.NodeGroups {
@@ -104,7 +106,7 @@ func (f File) resolve() (settings, cluster.Problems) {
 	return s, p
 }
 
-func (f File) region(known catalog.Cloud, p *cluster.Problems) string {
+func (f File) region(known catalog.Cloud, p *input.Problems) string {
 	if f.Region != "" && known.Name != "" && !known.Has(catalog.FieldRegion) {
 		p.Add("region", "is not for %s, where the region follows from the zone; remove it", known.Name)
 	}
@@ -114,7 +116,7 @@ func (f File) region(known catalog.Cloud, p *cluster.Problems) string {
 var variable = regexp.MustCompile(`^\$(?:\{([A-Za-z_][A-Za-z0-9_]*)\}|([A-Za-z_][A-Za-z0-9_]*))$`)
 
 // credentials returns the reference to the account's credentials.
-func (f File) credentials(known catalog.Cloud, p *cluster.Problems) string {
+func (f File) credentials(known catalog.Cloud, p *input.Problems) string {
 	const advice = "a reference such as env:CLOUDSCALE_API_TOKEN, never the credential itself"
 	switch {
 	case f.Credentials != "" && f.CloudscaleAPIToken != "":
@@ -125,7 +127,7 @@ func (f File) credentials(known catalog.Cloud, p *cluster.Problems) string {
 			p.Add("credentials", "%v", err)
 		}
 	case f.CloudscaleAPIToken != "":
-		m := variable.FindStringSubmatch(cluster.Trim(f.CloudscaleAPIToken))
+		m := variable.FindStringSubmatch(input.Trim(f.CloudscaleAPIToken))
 		if m == nil {
 			p.Add("cloudscaleAPIToken", "supports ${NAME} only for an environment variable; write credentials: %s", advice)
 			return ""
@@ -138,7 +140,7 @@ func (f File) credentials(known catalog.Cloud, p *cluster.Problems) string {
 }
 
 // either returns the value of a field that has two names.
-func either[T any](field, ours, theirs string, a, b *T, p *cluster.Problems) (v T, at string) {
+func either[T any](field, ours, theirs string, a, b *T, p *input.Problems) (v T, at string) {
 	at = field + "." + ours
 	switch {
 	case a != nil && b != nil:
@@ -152,7 +154,7 @@ func either[T any](field, ours, theirs string, a, b *T, p *cluster.Problems) (v 
 	return v, at
 }
 
-func (g Group) resolve(f File, field string, known catalog.Cloud, s *settings, p *cluster.Problems) group {
+func (g Group) resolve(f File, field string, known catalog.Cloud, s *settings, p *input.Problems) group {
 	r := group{field: field, userData: g.UserData, NodeGroup: cluster.NodeGroup{
 		Name: g.Name, Flavor: g.Flavor, Zone: cmp.Or(g.Zone, f.Zone), Image: g.Image, Networks: slices.Clone(g.Networks),
 		AntiAffinity: g.AntiAffinity, Labels: g.Labels, Taints: g.Taints, Tags: maps.Clone(g.Tags),
@@ -163,13 +165,13 @@ func (g Group) resolve(f File, field string, known catalog.Cloud, s *settings, p
 	r.Max, maxAt = either(field, "max", "maxSize", g.Max, g.MaxSize, p)
 	r.DiskGiB, diskAt = either(field, "diskGiB", "volumeSizeGB", g.DiskGiB, g.VolumeSizeGB, p)
 	written := map[string]string{field + ".min": minAt, field + ".max": maxAt, field + ".diskGiB": diskAt}
-	for _, x := range r.ValidateExternal(field) {
-		*p = append(*p, cluster.Problem{Field: cmp.Or(written[x.Field], x.Field), Reason: x.Reason})
+	for _, x := range validate.ExternalGroup(r.NodeGroup, field) {
+		*p = append(*p, input.Problem{Field: cmp.Or(written[x.Field], x.Field), Reason: x.Reason})
 	}
 	if r.DiskGiB == 0 {
 		r.DiskGiB = cluster.DefaultDiskGiB
 	}
-	if r.DiskGiB >= cluster.MinDiskGiB && r.DiskGiB < known.MinDiskGiB {
+	if r.DiskGiB >= validate.MinDiskGiB && r.DiskGiB < known.MinDiskGiB {
 		p.Add(diskAt, "must be at least %d on %s", known.MinDiskGiB, s.cloud)
 	}
 	if g.Image == "" {
@@ -212,15 +214,15 @@ func (g Group) resolve(f File, field string, known catalog.Cloud, s *settings, p
 	return r
 }
 
-func checkTagKeys(field string, tags map[string]string, known catalog.Cloud, p *cluster.Problems) {
+func checkTagKeys(field string, tags map[string]string, known catalog.Cloud, p *input.Problems) {
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		if why := known.RefuseTag(key); why != "" && !cluster.ReservedTag(key) {
-			p.Add(cluster.JoinField(field, key), "%s", why)
+			p.Add(input.JoinField(field, key), "%s", why)
 		}
 	}
 }
 
-func checkZone(field, zone string, known catalog.Cloud, p *cluster.Problems) {
+func checkZone(field, zone string, known catalog.Cloud, p *input.Problems) {
 	if zone == "" {
 		p.Add(field, "is required, for example %s", cmp.Or(known.Zone, "lpg1"))
 	} else if why := known.RefuseZone(zone); why != "" {
@@ -230,7 +232,7 @@ func checkZone(field, zone string, known catalog.Cloud, p *cluster.Problems) {
 
 // network checks the networks of a group. It refuses settings with which Ichor would give servers other
 // interfaces than the file asks for: whether machines are on the internet must not depend on a guess.
-func (g Group) network(r *group, p *cluster.Problems) {
+func (g Group) network(r *group, p *input.Problems) {
 	private := g.UsePrivateNetwork != nil && *g.UsePrivateNetwork
 	public := g.UsePublicNetwork != nil && *g.UsePublicNetwork
 	switch {
@@ -264,7 +266,7 @@ func (g Group) network(r *group, p *cluster.Problems) {
 
 // tags resolves the tag by which existing servers are taken over, and adds it to new ones. Files with
 // clusterTag need not name it.
-func (g Group) tags(r *group, clusterTag string, s *settings, p *cluster.Problems) {
+func (g Group) tags(r *group, clusterTag string, s *settings, p *input.Problems) {
 	want := map[string]string{}
 	if clusterTag != "" {
 		want[otherClusterTag] = clusterTag
@@ -303,16 +305,16 @@ func (g Group) tags(r *group, clusterTag string, s *settings, p *cluster.Problem
 }
 
 // tagProblems applies the rules of tags to a tag in another field.
-func tagProblems(field string, t cluster.Tag, p *cluster.Problems) {
+func tagProblems(field string, t cluster.Tag, p *input.Problems) {
 	one := cluster.NodeGroup{Name: "x", Flavor: "x", Max: 1, Tags: map[string]string{t.Key: t.Value}}
-	for _, x := range one.ValidateExternal("") {
+	for _, x := range validate.ExternalGroup(one, "") {
 		p.Add(field, "%s", x.Reason)
 	}
 }
 
 // checkPrices demands prices of all flavors or of none, since the autoscaler treats a missing price as an
 // error.
-func (s settings) checkPrices(p *cluster.Problems) {
+func (s settings) checkPrices(p *input.Problems) {
 	if len(s.prices) == 0 {
 		return
 	}

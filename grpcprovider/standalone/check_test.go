@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // minimal is the shortest file without a problem.
@@ -24,10 +24,10 @@ nodeGroups:
 // canary is a secret in a field that should have none.
 const canary = "canary-value-that-must-not-be-printed"
 
-func problemsOf(t *testing.T, doc string) cluster.Problems {
+func problemsOf(t *testing.T, doc string) input.Problems {
 	t.Helper()
 	f, pos, err := Decode([]byte(doc))
-	var p cluster.Problems
+	var p input.Problems
 	if errors.As(err, &p) {
 		return p
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // File is the file as it is written. The fields under "Other names" are those of another provider. They
@@ -117,15 +118,15 @@ const (
 
 // Decode reads a file, YAML or JSON, as cluster specs are read. Unknown fields, repeated keys and wrong
 // types are problems. All are reported at once, with path and line and without values.
-func Decode(data []byte) (File, cluster.Positions, error) {
+func Decode(data []byte) (File, input.Positions, error) {
 	var f File
 	pos, err := decode.Into(data, &f)
 	return f, pos, err
 }
 
 // emptyNumbers finds number fields that are present but empty. Absent ones have defaults.
-func (f File) emptyNumbers(pos cluster.Positions) cluster.Problems {
-	var out cluster.Problems
+func (f File) emptyNumbers(pos input.Positions) input.Problems {
+	var out input.Problems
 	for i := range f.NodeGroups {
 		for _, name := range []string{"min", "max", "minSize", "maxSize", "diskGiB", "volumeSizeGB"} {
 			if at := fmt.Sprintf("nodeGroups[%d].%s", i, name); pos.Empty(at) {
@@ -140,7 +141,7 @@ func (f File) emptyNumbers(pos cluster.Positions) cluster.Problems {
 // nothing when it is the text itself. A single word is no machine config, so it is a
 // path without its @; "file:" is how the references of the same file name one.
 func userDataFile(text string) (name string, ok bool) {
-	word := cluster.Trim(text)
+	word := input.Trim(text)
 	if name, ok = strings.CutPrefix(word, "@"); ok {
 		return name, true
 	}

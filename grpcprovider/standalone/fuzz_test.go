@@ -10,6 +10,8 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // FuzzDecode decodes and checks any text. Nothing panics, each problem has a field and a reason, and an
@@ -28,7 +30,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("a: &a [x,x,x]\nb: &b [*a,*a,*a]\nnodeGroups: [*b,*b,*b]\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		file, pos, err := Decode(data)
-		var problems cluster.Problems
+		var problems input.Problems
 		if errors.As(err, &problems) {
 			for _, p := range problems {
 				if p.Reason == "" {
@@ -66,7 +68,7 @@ func checkInputs(t *testing.T, s settings) {
 		switch {
 		case g.Cluster.Name == "" || g.Cluster.UID == "" || g.Group == "" || g.Flavor == "" || g.ImageID == "" || g.Zone == "":
 			t.Errorf("incomplete: %+v", g)
-		case g.Min < 0 || g.Max < g.Min || g.Max > cluster.MaxGroupSize || g.Target != g.Min || g.DiskGiB < cluster.MinDiskGiB:
+		case g.Min < 0 || g.Max < g.Min || g.Max > validate.MaxGroupSize || g.Target != g.Min || g.DiskGiB < validate.MinDiskGiB:
 			t.Errorf("out of bounds: %+v", g)
 		case len(s.groups[i].userData) > 20 && strings.Contains(string(once), s.groups[i].userData):
 			t.Error("user data is part of the input")

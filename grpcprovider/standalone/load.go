@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -47,7 +48,7 @@ type Setup struct {
 }
 
 // Load reads and checks a file and its user data, stores the user data, and returns the inputs of the
-// workflows. It is safe to repeat. Problems of the file are returned together, as cluster.Problems with
+// workflows. It is safe to repeat. Problems of the file are returned together, as input.Problems with
 // lines. Other errors are faults: Conflict if Ichor created a cluster of this name, and those of the store.
 func Load(ctx context.Context, path string, st Store) (Setup, error) {
 	data, err := readFile(path, decode.MaxDocument)
@@ -55,7 +56,7 @@ func Load(ctx context.Context, path string, st Store) (Setup, error) {
 		return Setup{}, fault.Wrap(fault.Invalid, "read the file of node groups", err)
 	}
 	f, pos, err := Decode(data)
-	var wrong cluster.Problems
+	var wrong input.Problems
 	if errors.As(err, &wrong) && len(pos) == 0 {
 		return Setup{}, wrong // nothing was read
 	}
@@ -106,7 +107,7 @@ func unclaimed(ctx context.Context, st Store, name string) error {
 }
 
 // bodies reads the user data of all groups.
-func (s settings) bodies(base string, p *cluster.Problems) [][]byte {
+func (s settings) bodies(base string, p *input.Problems) [][]byte {
 	out := make([][]byte, len(s.groups))
 	known, _ := catalog.Named(s.cloud)
 	most := known.UserDataMax // for uncompressed text: this user data is sent as it is
@@ -122,7 +123,7 @@ func (s settings) bodies(base string, p *cluster.Problems) [][]byte {
 			}
 			var err error
 			if body, err = readFile(name, decode.MaxDocument); err != nil {
-				if !strings.HasPrefix(cluster.Trim(g.userData), "@") { // it may be a secret instead of a path, so it is not repeated
+				if !strings.HasPrefix(input.Trim(g.userData), "@") { // it may be a secret instead of a path, so it is not repeated
 					err = errors.New(`write "@" and its path, relative to this file, or a whole machine config`)
 				}
 				p.Add(at, "names a file that cannot be read: %v", err)
@@ -130,7 +131,7 @@ func (s settings) bodies(base string, p *cluster.Problems) [][]byte {
 			}
 			// Neither Talos nor cloud-init reads text in the encodings of Windows. Other data,
 			// such as a compressed config, stays as it is.
-			if text, none := cluster.Text(body); none == nil {
+			if text, none := input.Text(body); none == nil {
 				body = text
 			}
 		}

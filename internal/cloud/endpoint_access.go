@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // PrivatePath is implemented by clouds whose public load balancers do not admit the public addresses of nodes.
@@ -21,7 +21,7 @@ type PrivatePath interface {
 func OpenRanges(admitted, wanted []string) (out []Deviation) {
 	for _, text := range slices.Compact(slices.Sorted(slices.Values(admitted))) {
 		p, err := netip.ParsePrefix(text)
-		if err == nil && cluster.OpenToInternet(p) && !slices.ContainsFunc(wanted, func(w string) bool {
+		if err == nil && validate.OpenToInternet(p) && !slices.ContainsFunc(wanted, func(w string) bool {
 			outer, err := netip.ParsePrefix(w)
 			return err == nil && outer.Bits() <= p.Bits() && outer.Contains(p.Addr())
 		}) {

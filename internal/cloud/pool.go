@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -22,7 +23,7 @@ type Pool interface {
 	// not reset either. DeleteMachine and Reconcile make the same check, and leave a machine dirty that fails it.
 	CheckResets(ctx context.Context, of cluster.Ref, q ResetQuery) ([]cluster.ResetVerdict, error)
 	// Faults reads the members of a cluster with some names. Each that answers has a key in the result, also if it has no fault.
-	Faults(ctx context.Context, of cluster.Ref, nodes []string) (map[string][]cluster.MachineFault, error)
+	Faults(ctx context.Context, of cluster.Ref, nodes []string) (map[string][]live.MachineFault, error)
 	// Claims returns what Recover needs of the owner's machines.
 	Claims(ctx context.Context, owner Owner) ([]cluster.Claim, error)
 	// Recover adds those of some copied claims that are lost, and frees the owner's members that are seen in maintenance mode. It sends

@@ -16,7 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/people/signin"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/remote"
@@ -118,7 +118,7 @@ func readCode(ctx context.Context, in io.Reader) (string, error) {
 	lines := make(chan string, 1)
 	go func() {
 		line, _ := bufio.NewReader(io.LimitReader(in, longestCode)).ReadString('\n') // the last line needs no end
-		lines <- cluster.Trim(line)
+		lines <- input.Trim(line)
 	}()
 	select {
 	case <-ctx.Done():

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/preview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -164,8 +165,8 @@ type changeFlags struct {
 	talos, kubernetes, schematic, file string
 	extensions                         []string
 	noExtensions, plan, detach, yes    bool
-	reapply                            bool                  // of ichor apply
-	configs                            []cluster.GroupConfig // what the plan of ichor apply changes in machine configs
+	reapply                            bool               // of ichor apply
+	configs                            []live.GroupConfig // what the plan of ichor apply changes in machine configs
 	given                              func(flag string) bool
 	plancmd.StrategyFlags
 }

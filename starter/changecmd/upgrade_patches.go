@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/model/preview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -31,7 +32,7 @@ func (u *changeFlags) consentPatches(ctx context.Context, a *cli.App, t client.C
 	want := file.WithDigests().Spec
 	want.Talos.Version = cmp.Or(talos, want.Talos.Version)
 	docs, err := plancmd.StoredCluster(a, st, rec, file, preview.Observed{}).Compare(ctx, want)
-	if err != nil || !slices.ContainsFunc(docs.Configs, func(g cluster.GroupConfig) bool { return g.Replaces.Any() }) {
+	if err != nil || !slices.ContainsFunc(docs.Configs, func(g live.GroupConfig) bool { return g.Replaces.Any() }) {
 		return err
 	}
 	seen, _ := groupview.NewGroupReader(a.Queue).Observe(ctx, t, rec) // for the addresses of the nodes, which may have the settings already

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -102,7 +102,7 @@ func (c *Config) AddFlags(flags *pflag.FlagSet) func(getenv func(string) string)
 			if flags.Changed(s.Name) {
 				*s.value = *given[s.Name]
 			}
-			*s.value = cluster.Trim(*s.value) // from a copied line or a file's end
+			*s.value = input.Trim(*s.value) // from a copied line or a file's end
 		}
 		if err := errors.Join(append(problems, c.validate()...)...); err != nil {
 			return UsageError{Err: fmt.Errorf("configuration: %s", strings.ReplaceAll(err.Error(), "\n", "; "))}
@@ -165,7 +165,7 @@ func readConfigFile(name string, explicit bool) (map[string]string, []error) {
 	var given Config
 	pos, err := decode.Into(data, &given)
 	var problems []error
-	var wrong cluster.Problems
+	var wrong input.Problems
 	if errors.As(err, &wrong) && !slices.Contains(wrong, decode.EmptyDocument) { // every setting may be commented out
 		for _, p := range wrong {
 			problems = append(problems, fmt.Errorf("%s: %s", name, p))

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
 
@@ -27,7 +27,7 @@ func (ui *Terminal) Report(err error) int {
 	if code == report.ExitOK || code == report.ExitInterrupted {
 		return code
 	}
-	var problems cluster.Problems
+	var problems input.Problems
 	var files BadFiles
 	several := errors.As(err, &files)
 	isSpec := errors.As(err, &problems) && !several
@@ -86,13 +86,13 @@ func ExitCode(err error) int {
 	return code
 }
 
-// BadFile is a file and what is wrong with it: cluster.Problems, or why it cannot be
+// BadFile is a file and what is wrong with it: input.Problems, or why it cannot be
 // read.
 type BadFile struct {
 	File string
 	Err  error
 	// Affects has the clusters that have each problem of a base.
-	Affects map[cluster.Problem][]string
+	Affects map[input.Problem][]string
 }
 
 // BadFiles is everything that is wrong with several files.
@@ -100,7 +100,7 @@ type BadFiles []BadFile
 
 // InFile names the file of problems that are not those of a spec. Other errors stay as they are.
 func InFile(path string, err error) error {
-	if problems, are := errors.AsType[cluster.Problems](err); are {
+	if problems, are := errors.AsType[input.Problems](err); are {
 		return BadFiles{{File: path, Err: problems}}
 	}
 	return err
@@ -121,9 +121,9 @@ func (b BadFiles) Unwrap() error { return b[0].Err }
 func (b BadFiles) located() []map[string]any {
 	var out []map[string]any
 	for _, f := range b {
-		var problems cluster.Problems
+		var problems input.Problems
 		if !errors.As(f.Err, &problems) {
-			problems = cluster.Problems{{Reason: f.Err.Error()}}
+			problems = input.Problems{{Reason: f.Err.Error()}}
 		}
 		for _, p := range problems {
 			entry := map[string]any{"file": cmp.Or(p.File, f.File), "field": p.Field, "reason": p.Reason, "line": p.Line}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/service/remote"
 )
 
@@ -34,7 +35,7 @@ var tokenForm = regexp.MustCompile(`^[-\w.]+$`)
 
 // PresentLogin returns the server and the token that variables name, or else the saved sign-in; nil if there is neither.
 func PresentLogin(a *App) (*SavedLogin, error) {
-	get := func(name string) string { return cluster.Trim(a.Getenv(name)) }
+	get := func(name string) string { return input.Trim(a.Getenv(name)) }
 	if get(ServerVariable) == "" {
 		return a.Config.LoginFiles().Read()
 	}
@@ -90,8 +91,8 @@ func tokenIn(file string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", tokenFileVariable, err)
 	}
-	text, _ := cluster.Text(data) // what is no text is no token either
-	return checkToken("the file "+file, cluster.Trim(string(text)))
+	text, _ := input.Text(data) // what is no text is no token either
+	return checkToken("the file "+file, input.Trim(string(text)))
 }
 
 // actionsTokens requests ID tokens from GitHub Actions.

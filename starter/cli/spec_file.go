@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/helm"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
@@ -31,7 +32,7 @@ import (
 type Loaded = specfile.Loaded
 
 // LoadSpec reads a spec and its documents and checks everything. All problems
-// come at once, as cluster.Problems with lines.
+// come at once, as input.Problems with lines.
 func (a *App) LoadSpec(ctx context.Context, file string) (Loaded, error) {
 	data, err := a.OpenSpec(file)
 	if err != nil {
@@ -113,7 +114,7 @@ func WarningsOf(l Loaded) []plan.Refusal {
 }
 
 // AsRefusals leaves out the lines of warnings, except in bases, where people would not look.
-func AsRefusals(warnings cluster.Problems) (out []plan.Refusal) {
+func AsRefusals(warnings input.Problems) (out []plan.Refusal) {
 	for _, w := range warnings {
 		if w.File != "" {
 			w.Reason += fmt.Sprintf(" (%s:%d)", w.File, w.Line)

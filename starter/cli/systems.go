@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/service/inspect"
 	"github.com/ichor-project/ichor/internal/specs/importer"
@@ -20,7 +20,7 @@ type Systems struct {
 	// NodeConfig returns the machine config that a node runs.
 	NodeConfig func(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error)
 	// Hardware returns what a machine reports of itself. The bundle is empty for one in maintenance mode.
-	Hardware func(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error)
+	Hardware func(ctx context.Context, bundle secrets.Value, address string) (live.Hardware, error)
 	// Inspect reads the state and the logs of nodes.
 	Inspect inspect.Clients
 	// Import reads a cluster that Ichor does not manage yet.
@@ -40,7 +40,7 @@ func (s Systems) ReadConfig(ctx context.Context, bundle secrets.Value, address s
 }
 
 // ReadHardware is Hardware, or its default.
-func (s Systems) ReadHardware(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error) {
+func (s Systems) ReadHardware(ctx context.Context, bundle secrets.Value, address string) (live.Hardware, error) {
 	if s.Hardware != nil {
 		return s.Hardware(ctx, bundle, address)
 	}

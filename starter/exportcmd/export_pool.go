@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -38,7 +39,7 @@ func (e *clusterExport) runningInstaller(ctx context.Context, n exportedNode) st
 	if err != nil || h.Maintenance {
 		return ""
 	}
-	return e.rec.RunningInstaller(n.Group, n.Name, h)
+	return live.RunningInstaller(e.rec, n.Group, n.Name, h)
 }
 
 // withInstaller returns the config of a pool's node with the installer of its system. The node's own keeps that of its first installation.
@@ -49,8 +50,8 @@ func (e *clusterExport) withInstaller(n *exportedNode, config secrets.Value) sec
 	if n.Installer == "" {
 		n.Installer = e.rec.InstallerFor(n.Name, e.rec.Pinned.ForNode(n.Group, n.Name).InstallerImage)
 		if record := e.rec.Nodes[n.Name]; record.Imported.CountsAs != "" { // it may still run the system of its import
-			h := cluster.Hardware{Version: e.rec.Pinned.TalosVersion}
-			if image := e.rec.RunningInstaller(n.Group, n.Name, h); cluster.ParseInstaller(image).IsCustom() {
+			h := live.Hardware{Version: e.rec.Pinned.TalosVersion}
+			if image := live.RunningInstaller(e.rec, n.Group, n.Name, h); cluster.ParseInstaller(image).IsCustom() {
 				n.Installer = image
 			}
 		}

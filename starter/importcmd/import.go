@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
@@ -115,7 +116,7 @@ func (i importSteps) request() (importer.Request, error) {
 			return out, cli.UsageError{Err: fmt.Errorf("--nodes: %w", err)}
 		}
 	}
-	for _, p := range (cluster.Cluster{Spec: cluster.Spec{Endpoint: cluster.Endpoint{Address: i.endpoint}}}).Validate() {
+	for _, p := range validate.Cluster((cluster.Cluster{Spec: cluster.Spec{Endpoint: cluster.Endpoint{Address: i.endpoint}}})) {
 		if p.Field == "spec.endpoint.address" {
 			return out, cli.UsageError{Err: fmt.Errorf("--endpoint %s", p.Reason)}
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
@@ -186,7 +187,7 @@ func (r initResult) print(out io.Writer) {
 			r.MonthlyPrice, r.Currency)
 	}
 	for _, w := range r.Warnings {
-		fmt.Fprintf(out, "Warning: %s\n", phrase.Printable(cluster.Problem{Field: w.Field, Reason: w.Reason}.String()))
+		fmt.Fprintf(out, "Warning: %s\n", phrase.Printable(input.Problem{Field: w.Field, Reason: w.Reason}.String()))
 	}
 	switch {
 	case r.Exists:

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/starter/cli"
 )
 
@@ -64,7 +64,7 @@ func (v *interview) given(flag string) (string, bool) {
 	if list, ok := f.Value.(pflag.SliceValue); ok {
 		return strings.Join(list.GetSlice(), ","), f.Changed
 	}
-	return cluster.Trim(f.Value.String()), f.Changed
+	return input.Trim(f.Value.String()), f.Changed
 }
 
 // asks reports whether a person will answer the question with this flag.
@@ -168,7 +168,7 @@ func (v *interview) prompt(ctx context.Context, label, fallback string) (string,
 			fmt.Fprintln(v.out)
 			return "", cli.UsageError{Err: inputEnded{midLine: r.line != ""}}
 		}
-		return cluster.Trim(r.line), nil
+		return input.Trim(r.line), nil
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/starter/machinecmd"
@@ -64,7 +64,7 @@ func (p *poolSetup) askDisk(ctx context.Context, m *machinecmd.Inspected, given 
 			return cli.UsageError{Err: errors.New(phrase.Printable(err.Error()))}
 		}
 		return nil
-	case m.Entry.Disk != "" || len(candidates) < 2 || slices.ContainsFunc(h.Disks, func(d cluster.Disk) bool { return d.System }):
+	case m.Entry.Disk != "" || len(candidates) < 2 || slices.ContainsFunc(h.Disks, func(d live.Disk) bool { return d.System }):
 		return nil
 	case !p.interactive:
 		return cli.UsageError{Err: fmt.Errorf("%s has the disks %s; choose the one for Talos with --disk %[1]s=DISK",
@@ -94,7 +94,7 @@ func (p *poolSetup) askErase(ctx context.Context, m *machinecmd.Inspected, given
 		return nil
 	case given == "":
 		fmt.Fprintf(p.out, "\nThe disk %s of %s is not blank. Installing Talos destroys its data.\n",
-			phrase.Printable(poolplan.DescribeDisks(h, []cluster.Disk{d})), m.Address)
+			phrase.Printable(poolplan.DescribeDisks(h, []live.Disk{d})), m.Address)
 		if answer, err := p.prompt(ctx, `Type "erase" to allow that, or nothing to keep the data`, ""); answer != "erase" {
 			return err
 		}

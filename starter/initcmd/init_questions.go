@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/preset"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/specs/check"
@@ -268,8 +269,8 @@ func (s *setup) askNodes(ctx context.Context) error {
 		flag: "nodes", title: "Number of worker nodes", fallback: "1",
 		accept: func(answer string) error {
 			n, err := strconv.Atoi(answer)
-			if err != nil || n < 1 || n > cluster.MaxGroupSize {
-				return fmt.Errorf("must be a number from 1 to %d", cluster.MaxGroupSize)
+			if err != nil || n < 1 || n > validate.MaxGroupSize {
+				return fmt.Errorf("must be a number from 1 to %d", validate.MaxGroupSize)
 			}
 			g.Min, g.Max = n, n
 			return nil

@@ -21,7 +21,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/people/access"
 	"github.com/ichor-project/ichor/internal/people/signin"
 	"github.com/ichor-project/ichor/internal/process/codec"
@@ -80,7 +80,7 @@ With --local it needs no issuer: it listens on loopback and prints a link that s
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		for _, flag := range settings {
 			name := cli.Setting{Name: flag.Name}.Variable()
-			if v := cluster.Trim(a.Getenv(name)); v != "" && !flag.Changed && flag.Value.Set(v) != nil {
+			if v := input.Trim(a.Getenv(name)); v != "" && !flag.Changed && flag.Value.Set(v) != nil {
 				return cli.UsageError{Err: fmt.Errorf("%s: %q is neither true nor false", name, v)}
 			}
 		}

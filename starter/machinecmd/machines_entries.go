@@ -11,13 +11,14 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 	"github.com/ichor-project/ichor/starter/cli"
 )
 
 // LinksOf returns the links of a machine: first that with its address, then others with addresses. Behind address translation none has it.
-func LinksOf(m Inspected) []cluster.Link {
-	rank := func(l cluster.Link) int {
+func LinksOf(m Inspected) []live.Link {
+	rank := func(l live.Link) int {
 		switch {
 		case slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Addr().String() == m.Address }):
 			return 0
@@ -26,13 +27,13 @@ func LinksOf(m Inspected) []cluster.Link {
 		}
 		return 2
 	}
-	return slices.SortedStableFunc(slices.Values(m.Hardware.Links), func(a, b cluster.Link) int { return rank(a) - rank(b) })
+	return slices.SortedStableFunc(slices.Values(m.Hardware.Links), func(a, b live.Link) int { return rank(a) - rank(b) })
 }
 
 // entryOf returns the required fields of a machine's entry. Its name comes from its MAC address, so that it is the same at any address.
 func entryOf(m Inspected, others []Inspected) (cluster.PoolMachine, error) {
 	h, links := m.Hardware, LinksOf(m)
-	i := slices.IndexFunc(links, func(l cluster.Link) bool { return l.MAC != "" })
+	i := slices.IndexFunc(links, func(l live.Link) bool { return l.MAC != "" })
 	if i < 0 {
 		return cluster.PoolMachine{}, errors.New("it reports no permanent MAC address, by which Ichor would identify it")
 	}
@@ -87,7 +88,7 @@ func addOptional(all []Inspected) {
 }
 
 // HasData reports whether installing Talos on a disk needs the setting erase.
-func HasData(d cluster.Disk) bool { return !d.System && len(d.Contents) > 0 }
+func HasData(d live.Disk) bool { return !d.System && len(d.Contents) > 0 }
 
 // CheckEntry returns an error unless an entry is valid, and is read back as it was written.
 func CheckEntry(e cluster.PoolMachine) error {
@@ -106,11 +107,11 @@ func RenderPool(all []Inspected) []byte {
 	for _, m := range all {
 		h := m.Hardware
 		out += renderEntry(m.Entry) + entryComment("Talos %s, fingerprint %s", h.Version, h.Fingerprint)
-		if h.Schematic == "" && slices.ContainsFunc(h.Disks, func(d cluster.Disk) bool { return d.System }) {
+		if h.Schematic == "" && slices.ContainsFunc(h.Disks, func(d live.Disk) bool { return d.System }) {
 			out += entryComment("No Image Factory has built its Talos. If it needs its own build, add: installer: IMAGE")
 		}
 		for _, d := range h.Disks {
-			out += entryComment("disk %s", strings.TrimSpace(poolplan.DescribeDisks(h, []cluster.Disk{d})+" "+DiskRemarks(d)))
+			out += entryComment("disk %s", strings.TrimSpace(poolplan.DescribeDisks(h, []live.Disk{d})+" "+DiskRemarks(d)))
 		}
 		if _, why := poolplan.SystemDisk(m.Entry, h, ""); why != "" {
 			out += entryComment("Not usable yet: %s", why)
@@ -120,7 +121,7 @@ func RenderPool(all []Inspected) []byte {
 }
 
 // DiskRemarks says what else is known of a disk.
-func DiskRemarks(d cluster.Disk) string {
+func DiskRemarks(d live.Disk) string {
 	var out []string
 	add := func(has bool, remark string) {
 		if has {

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/starter/cli"
@@ -55,7 +56,7 @@ JSON: a list of address and hardware.`,
 }
 
 // HardwareReader is Systems.Hardware.
-type HardwareReader func(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error)
+type HardwareReader func(ctx context.Context, bundle secrets.Value, address string) (live.Hardware, error)
 
 // addressRange matches the ways to write a range of addresses.
 var addressRange = regexp.MustCompile(`^[0-9]+\.[0-9.]*[-/*{\[]|:.*/`)
@@ -84,8 +85,8 @@ func MachineAddresses(lists ...string) ([]string, error) {
 
 // Inspected is a machine in maintenance mode.
 type Inspected struct {
-	Address  string           `json:"address"`
-	Hardware cluster.Hardware `json:"hardware"`
+	Address  string        `json:"address"`
+	Hardware live.Hardware `json:"hardware"`
 
 	Entry cluster.PoolMachine `json:"-"`
 }
@@ -93,7 +94,7 @@ type Inspected struct {
 const inspectTimeout = 30 * time.Second
 
 // readBooted reads a machine, and waits while Talos still discovers its hardware.
-func readBooted(ctx context.Context, read HardwareReader, address string) (cluster.Hardware, error) {
+func readBooted(ctx context.Context, read HardwareReader, address string) (live.Hardware, error) {
 	for {
 		h, err := read(ctx, secrets.Value{}, address)
 		if !fault.Is(err, fault.NotYet) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/starter/cli"
@@ -21,11 +21,11 @@ import (
 func TestInspectWaitsForAllMachinesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, began := clitest.NewRack(2), time.Now()
-		found, err := InspectAll(t.Context(), func(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error) {
+		found, err := InspectAll(t.Context(), func(ctx context.Context, bundle secrets.Value, address string) (live.Hardware, error) {
 			if r[address] == nil {
 				<-ctx.Done()
 			} else if time.Since(began) < 5*time.Second || ctx.Err() != nil {
-				return cluster.Hardware{}, fault.New(fault.NotYet, "read "+address, "it boots")
+				return live.Hardware{}, fault.New(fault.NotYet, "read "+address, "it boots")
 			}
 			return r.Read(ctx, bundle, address)
 		}, []string{"192.168.1.9", "192.168.1.11", "192.168.1.12"})
@@ -40,7 +40,7 @@ func TestTextOfMachinesStaysText(t *testing.T) {
 		r := clitest.NewRack(1)
 		h := r["192.168.1.11"]
 		h.Serial, h.UUID, h.Version, h.Fingerprint = text, text, text, text
-		h.Disks[0] = cluster.Disk{Device: text, Model: text, Serial: text}
+		h.Disks[0] = live.Disk{Device: text, Model: text, Serial: text}
 		found, err := InspectAll(context.Background(), r.Read, []string{"192.168.1.11"})
 		out := string(RenderPool(found))
 		if err != nil || strings.ContainsFunc(out, func(r rune) bool { return r != '\n' && phrase.IsControl(r) }) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/people/audit"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -69,7 +70,7 @@ func parseFingerprints(pool cluster.Pool, pairs []string, now time.Time) ([]trus
 	for _, pair := range pairs {
 		name, text, _ := strings.Cut(pair, "=")
 		entry, listed := pool.Named(name)
-		sum, err := base64.StdEncoding.DecodeString(cluster.Trim(text))
+		sum, err := base64.StdEncoding.DecodeString(input.Trim(text))
 		switch {
 		case !listed:
 			return nil, fmt.Errorf("the pool has no machine %q; write NAME=FINGERPRINT with the name of an entry", name)

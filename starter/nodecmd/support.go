@@ -19,7 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/build"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 	"github.com/ichor-project/ichor/starter/cli"
@@ -152,8 +152,9 @@ func (b *bundle) addNode(ctx context.Context, q ops.NodeQuery) {
 		b.missing = append(b.missing, q.Node+": "+text)
 	}
 	for i := 0; n.Machine != nil && i < len(n.Machine.Services); i++ {
-		if service := n.Machine.Services[i].ID; slices.Contains(cluster.PlainLogs, service) {
-			if log, err := ops.GetLog.Call(ctx, b.via, ops.LogQuery{NodeQuery: q, Service: service, Lines: ops.MaxLogLines}); b.has(folder+service+".log", err) {
+		if service := n.Machine.Services[i].ID; slices.Contains(live.PlainLogs, service) {
+			if log, err := ops.GetLog.Call(ctx, b.via, ops.LogQuery{NodeQuery: q, Service: service, Lines: ops.MaxLogLines}); b.has(folder+service+".log",
+				err) {
 				b.add(folder+service+".log", log.Lines)
 			}
 		}

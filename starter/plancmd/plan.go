@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
@@ -45,11 +46,11 @@ type Plan struct {
 	// Removed are objects that only former manifests have. ichor apply --prune deletes them.
 	Removed []string `json:"removed,omitempty"`
 	// Addons are the objects that a change of the addons of a ready cluster creates, changes and deletes.
-	Addons []cluster.ObjectChange `json:"addons,omitempty"`
+	Addons []live.ObjectChange `json:"addons,omitempty"`
 	// Rendered are the addons of which these come from their charts alone, not from a dry run against the cluster.
 	Rendered []string `json:"rendered,omitempty"`
 	// Objects are those that changed manifests of a ready cluster create and change.
-	Objects []cluster.ObjectChange `json:"objects,omitempty"`
+	Objects []live.ObjectChange `json:"objects,omitempty"`
 	// Drift is how a ready cluster differs from its record. Unknown says what could not be compared or checked, and why.
 	Drift   []driftplan.Difference `json:"drift,omitempty"`
 	Unknown []string               `json:"unknown,omitempty"`

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/preset"
 	"github.com/ichor-project/ichor/internal/model/preview"
@@ -53,7 +54,7 @@ func (p *Plan) renderAddons(ctx context.Context, r specfile.Reader, rec cluster.
 				body, readErr := r.Stored(ctx, f.Source)
 				before, err = append(before, body), cmp.Or(err, readErr)
 			case after == nil:
-				p.Addons = append(p.Addons, cluster.ReleaseChange(name, f.Namespace, cluster.ChangeDeleted))
+				p.Addons = append(p.Addons, live.ReleaseChange(name, f.Namespace, live.ChangeDeleted))
 			}
 		}
 		objects, compareErr := compare.Objects(before, after)
@@ -61,11 +62,11 @@ func (p *Plan) renderAddons(ctx context.Context, r specfile.Reader, rec cluster.
 			return fmt.Errorf("compare the objects of addon %s: %w", name, err)
 		}
 		if err := cmp.Or(beforeErr, afterErr, compareErr); err != nil { // the change may be what corrects it
-			objects = []cluster.ObjectChange{cluster.ReleaseChange(name, "", cluster.ChangeChanged)}
+			objects = []live.ObjectChange{live.ReleaseChange(name, "", live.ChangeChanged)}
 			objects[0].Fields = []string{"objects that cannot be listed: " + err.Error()}
 		}
 		for _, o := range objects {
-			if o.Addon = name; !moved[objectID(o)] || o.Change == cluster.ChangeCreated || o.Change == cluster.ChangeChanged {
+			if o.Addon = name; !moved[objectID(o)] || o.Change == live.ChangeCreated || o.Change == live.ChangeChanged {
 				p.Addons = append(p.Addons, o)
 			}
 		}
@@ -100,8 +101,8 @@ func (p *Plan) takeDryRun(r api.UpgradeResult) {
 		return
 	}
 	p.Rendered = slices.DeleteFunc(p.Rendered, func(name string) bool { return slices.Contains(d.Addons, name) })
-	p.Addons = slices.DeleteFunc(p.Addons, func(o cluster.ObjectChange) bool { return slices.Contains(d.Addons, o.Addon) })
-	p.Addons = append(p.Addons, slices.DeleteFunc(slices.Clone(d.Changes), func(o cluster.ObjectChange) bool { return o.Addon == "" })...)
+	p.Addons = slices.DeleteFunc(p.Addons, func(o live.ObjectChange) bool { return slices.Contains(d.Addons, o.Addon) })
+	p.Addons = append(p.Addons, slices.DeleteFunc(slices.Clone(d.Changes), func(o live.ObjectChange) bool { return o.Addon == "" })...)
 	if d.Omitted > 0 && len(d.Addons) > 0 {
 		p.Unknown = append(p.Unknown, phrase.Count(d.Omitted, "more changed object")+", which the worker does not list")
 	}
@@ -113,13 +114,13 @@ func (p *Plan) takeDryRun(r api.UpgradeResult) {
 	}
 	p.Warnings, p.failing = slices.Concat(p.Warnings, d.Refused, d.Doubts), len(d.Refused)
 	for i, o := range p.Objects { // the spec did not have it, but the cluster may
-		j := slices.IndexFunc(d.Changes, func(c cluster.ObjectChange) bool { return c.Addon == "" && objectID(c) == objectID(o) })
+		j := slices.IndexFunc(d.Changes, func(c live.ObjectChange) bool { return c.Addon == "" && objectID(c) == objectID(o) })
 		switch {
-		case o.Change != cluster.ChangeCreated:
+		case o.Change != live.ChangeCreated:
 		case j >= 0:
 			p.Objects[i].Change, p.Objects[i].Fields = d.Changes[j].Change, d.Changes[j].Fields
 		case slices.Contains(d.Same, o.String()) || o.Namespace == "" && slices.Contains(d.Same, o.Kind+" default/"+o.Name):
-			p.Objects[i].Change = cluster.ChangeUnchanged
+			p.Objects[i].Change = live.ChangeUnchanged
 		}
 	}
 }
@@ -142,7 +143,7 @@ func (p Plan) addonsTitle() string {
 }
 
 // printObjectChanges lists the objects that a change creates, changes and deletes.
-func printObjectChanges(out io.Writer, title string, objects []cluster.ObjectChange) {
+func printObjectChanges(out io.Writer, title string, objects []live.ObjectChange) {
 	if len(objects) == 0 {
 		return
 	}
@@ -160,13 +161,13 @@ func printObjectChanges(out io.Writer, title string, objects []cluster.ObjectCha
 }
 
 // addonChange says what happens to an object of an addon.
-func addonChange(o cluster.ObjectChange) string {
+func addonChange(o live.ObjectChange) string {
 	switch {
-	case o.Change == cluster.ChangeHook:
+	case o.Change == live.ChangeHook:
 		return "runs as " + o.Why + " hook"
 	case o.Why != "":
 		return "stays: " + o.Why
-	case o.Change == cluster.ChangeLeft:
+	case o.Change == live.ChangeLeft:
 		return "stays, although no addon has it"
 	}
 	return o.Change

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/preview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -34,7 +35,7 @@ func (p *Plan) compare(ctx context.Context, a *cli.App, st *store.Store, rec clu
 	if len(p.Changes) == 0 && p.Unread == nil { // no number is missing
 		p.NotAsked = ""
 	}
-	for _, r := range cluster.RefusedConfigs(p.Configs) {
+	for _, r := range live.RefusedConfigs(p.Configs) {
 		p.Unchangeable = append(p.Unchangeable, r.String())
 		p.Verdict = "the cluster exists with another spec: it cannot take these patches"
 	}
@@ -77,7 +78,7 @@ func PrintWithoutEffect(out io.Writer, rec cluster.Record, l cli.Loaded) {
 
 // Refusal is the error for a plan with changes that the cluster cannot make; nil if there are none.
 func (p Plan) Refusal() error {
-	refused := len(cluster.RefusedConfigs(p.Configs)) + len(p.Refused())
+	refused := len(live.RefusedConfigs(p.Configs)) + len(p.Refused())
 	if refused == 0 {
 		return p.refused
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/model/preview"
@@ -21,7 +22,7 @@ func (p Plan) ReplacesMachines() bool {
 }
 
 // printConfigs lists the changed paths of the machine config of each group, and then why some are refused.
-func printConfigs(out io.Writer, groups []cluster.GroupConfig, updates *cluster.UpgradeStrategy) error {
+func printConfigs(out io.Writer, groups []live.GroupConfig, updates *cluster.UpgradeStrategy) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	for _, g := range groups {
 		title, _ := preview.ConfigTitle(g, updates)
@@ -38,7 +39,7 @@ func printConfigs(out io.Writer, groups []cluster.GroupConfig, updates *cluster.
 		return err
 	}
 	var refusals []plan.Refusal
-	for _, r := range cluster.RefusedConfigs(groups) {
+	for _, r := range live.RefusedConfigs(groups) {
 		refusals = append(refusals, plan.Refusal{Field: r.Field, Reason: r.Reason})
 	}
 	show.PrintRefusals(out, "Refused", refusals)
@@ -46,7 +47,7 @@ func printConfigs(out io.Writer, groups []cluster.GroupConfig, updates *cluster.
 }
 
 // PrintChangedConfigs ends the result of an apply with the paths that it has changed in machine configs.
-func PrintChangedConfigs(out io.Writer, groups []cluster.GroupConfig) {
+func PrintChangedConfigs(out io.Writer, groups []live.GroupConfig) {
 	for _, g := range groups {
 		var paths []string
 		for _, c := range g.Changes {

@@ -3,7 +3,7 @@ package plancmd
 import (
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/model/preview"
@@ -23,7 +23,7 @@ func TestPlanExceedsTheConfirmedOne(t *testing.T) {
 		"nothing":        {},
 		"more machines":  {changes(plan.EffectReplace, 3), true},
 		"another effect": {changes(plan.EffectDelete, 1), true},
-		"a reboot":       {Plan{Preview: preview.Preview{Configs: []cluster.GroupConfig{{Group: "db", Reboots: true}}}}, true},
+		"a reboot":       {Plan{Preview: preview.Preview{Configs: []live.GroupConfig{{Group: "db", Reboots: true}}}}, true},
 		"drift":          {Plan{Drift: []driftplan.Difference{{Where: "node a", Remedy: driftplan.RemedyApply}}}, true},
 		"an object":      {Plan{Removed: []string{"Namespace shop"}}, true},
 	} {

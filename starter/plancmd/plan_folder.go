@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/specs/specfile"
@@ -85,7 +86,7 @@ func planFile(ctx context.Context, of *cli.App, s speccmd.FolderSpec, flags *Str
 	p := filePlan{File: s.File}
 	strategy, err := flags.Strategy(a, s.Cluster.Spec, a.Store.RecordReader(ctx, s.Name()))
 	a.SpecFile, a.IsStrategy = s.File, false
-	if problems, ok := errors.AsType[cluster.Problems](err); ok {
+	if problems, ok := errors.AsType[input.Problems](err); ok {
 		err = fmt.Errorf("the strategy is not valid for this cluster: %w", problems)
 	}
 	if err == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/model/preview"
@@ -63,16 +64,16 @@ func groupAlone(p filePlan) *planGroup {
 	g.first.Configs = slices.Clone(p.Configs)
 	for i, c := range g.first.Configs {
 		if c.Replaces.Any() {
-			g.first.Configs[i].Replaces = &cluster.Replacement{For: c.Replaces.For}
+			g.first.Configs[i].Replaces = &live.Replacement{For: c.Replaces.For}
 		}
 	}
 	g.disrupts = len(p.Removed) > 0 || slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool {
 		return c.Effect == plan.EffectDelete || c.Effect == plan.EffectReplace || c.Effect == plan.EffectReboot
-	}) || slices.ContainsFunc(p.Configs, func(c cluster.GroupConfig) bool {
+	}) || slices.ContainsFunc(p.Configs, func(c live.GroupConfig) bool {
 		_, disrupts := preview.ConfigTitle(c, p.Wanted.Spec.Updates)
 		return disrupts
 	}) || slices.ContainsFunc(p.Stages, func(s upgradeplan.StagePlan) bool { return s.Drains() || len(s.Rebooted()) > 0 }) ||
-		slices.ContainsFunc(p.Addons, func(o cluster.ObjectChange) bool { return o.Change == cluster.ChangeDeleted })
+		slices.ContainsFunc(p.Addons, func(o live.ObjectChange) bool { return o.Change == live.ChangeDeleted })
 	switch {
 	case p.failed:
 		g.Summary = "cannot be planned"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/model/preview"
@@ -21,8 +22,8 @@ func TestEqualChangesAreGrouped(t *testing.T) {
 	change := func(field, from, to string, effect plan.Effect, machines int) []plan.FieldChange {
 		return []plan.FieldChange{{SettingChange: plan.SettingChange{Field: field, From: from, To: to}, Effect: effect, Machines: &machines}}
 	}
-	config := func(value string) []cluster.GroupConfig {
-		return []cluster.GroupConfig{{Group: "cp", Changes: []cluster.ConfigChange{{Path: "machine.env.A", To: value, Effect: cluster.ConfigAtOnce}}}}
+	config := func(value string) []live.GroupConfig {
+		return []live.GroupConfig{{Group: "cp", Changes: []live.ConfigChange{{Path: "machine.env.A", To: value, Effect: live.ConfigAtOnce}}}}
 	}
 	var plans []filePlan
 	for i, p := range []Plan{

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/preview"
 )
@@ -36,7 +37,7 @@ func (p Plan) printMarkdown(out io.Writer) error {
 		part.line("%s", changeText(c.SettingChange))
 		part.line("  → %s", preview.EffectText(c))
 	}
-	for _, r := range cluster.RefusedConfigs(p.Configs) {
+	for _, r := range live.RefusedConfigs(p.Configs) {
 		refused.line("%s", strings.TrimPrefix(r.Field+": "+r.Reason, ": "))
 	}
 	for _, r := range p.Problems {
@@ -135,17 +136,17 @@ func (p Plan) diffObjects(diff, disrupts *commentPart) {
 }
 
 // diffList adds objects to diff, and returns how many of them are deleted.
-func diffList(diff *commentPart, title string, objects []cluster.ObjectChange) (deleted int) {
+func diffList(diff *commentPart, title string, objects []live.ObjectChange) (deleted int) {
 	if len(objects) > 0 {
 		diff.line("@@ %s @@", title)
 	}
 	for _, o := range objects {
-		sign := map[string]string{cluster.ChangeCreated: "+", cluster.ChangeChanged: "!", cluster.ChangeDeleted: "-"}[o.Change]
+		sign := map[string]string{live.ChangeCreated: "+", live.ChangeChanged: "!", live.ChangeDeleted: "-"}[o.Change]
 		diff.line("%1s %s: %s", sign, o.String(), addonChange(o))
 		for _, field := range o.Fields {
 			diff.line("    %s", field)
 		}
-		if o.Change == cluster.ChangeDeleted {
+		if o.Change == live.ChangeDeleted {
 			deleted++
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/preview"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
@@ -28,18 +29,18 @@ func planWith(text string) Plan {
 				field("spec.nodeGroups[general].labels", plan.EffectConfig, ""), field("spec.nodeGroups[general].flavor", plan.EffectReplace, ""),
 				field("spec.cloud.zone", plan.EffectRefused, text),
 			},
-			Configs: []cluster.GroupConfig{
-				{Group: cluster.ControlPlaneGroup, Reboots: true, Changes: []cluster.ConfigChange{
-					{Path: text, From: "1", To: text, Effect: cluster.ConfigReboot},
+			Configs: []live.GroupConfig{
+				{Group: cluster.ControlPlaneGroup, Reboots: true, Changes: []live.ConfigChange{
+					{Path: text, From: "1", To: text, Effect: live.ConfigReboot},
 				}},
-				{Group: text, Changes: []cluster.ConfigChange{{Path: "machine.type", From: text, Patch: "spec.patches[0]", Refusal: text}}},
+				{Group: text, Changes: []live.ConfigChange{{Path: "machine.type", From: text, Patch: "spec.patches[0]", Refusal: text}}},
 			},
 		},
-		Addons: []cluster.ObjectChange{
-			{Kind: "Service", Name: text, Change: cluster.ChangeCreated},
-			{Kind: "Role", Name: text, Change: cluster.ChangeDeleted},
-			{Kind: "Namespace", Name: text, Change: cluster.ChangeLeft},
-			{Kind: "Deployment", Name: text, Change: cluster.ChangeChanged, Fields: slices.Repeat([]string{text}, foldedLines)},
+		Addons: []live.ObjectChange{
+			{Kind: "Service", Name: text, Change: live.ChangeCreated},
+			{Kind: "Role", Name: text, Change: live.ChangeDeleted},
+			{Kind: "Namespace", Name: text, Change: live.ChangeLeft},
+			{Kind: "Deployment", Name: text, Change: live.ChangeChanged, Fields: slices.Repeat([]string{text}, foldedLines)},
 		},
 		Removed: []string{"ConfigMap " + text},
 		SpecReview: SpecReview{

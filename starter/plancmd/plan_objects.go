@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/specs/check"
 	"github.com/ichor-project/ichor/internal/specs/compare"
@@ -25,7 +26,7 @@ func removedObjects(ctx context.Context, rec cluster.Record, l cli.Loaded, st *s
 		return nil
 	}
 	var out []string
-	objects := func(s cluster.Source, name string, body []byte) []cluster.ObjectChange {
+	objects := func(s cluster.Source, name string, body []byte) []live.ObjectChange {
 		if body == nil {
 			v, err := st.GetBody(ctx, s.Ref, s.SHA256)
 			if err != nil {
@@ -39,7 +40,7 @@ func removedObjects(ctx context.Context, rec cluster.Record, l cli.Loaded, st *s
 	}
 	seen := map[string]bool{}
 	for _, s := range want.Spec.Secrets {
-		seen[objectID(cluster.ObjectChange{APIVersion: "v1", Kind: "Secret", Namespace: s.Namespace, Name: s.Name})] = true
+		seen[objectID(live.ObjectChange{APIVersion: "v1", Kind: "Secret", Namespace: s.Namespace, Name: s.Name})] = true
 	}
 	for i, m := range want.Spec.Manifests {
 		for _, o := range objects(m.Source, m.Name, l.Documents[fmt.Sprintf("spec.manifests[%d]", i)]) {
@@ -60,7 +61,7 @@ func removedObjects(ctx context.Context, rec cluster.Record, l cli.Loaded, st *s
 
 // manifestObjects returns the objects that the changed manifests of a cluster create and change, by what it had of them. Those that they
 // lack are left to removedObjects.
-func manifestObjects(ctx context.Context, rec cluster.Record, l cli.Loaded, st *store.Store) ([]cluster.ObjectChange, error) {
+func manifestObjects(ctx context.Context, rec cluster.Record, l cli.Loaded, st *store.Store) ([]live.ObjectChange, error) {
 	from, want := compare.Stored{Store: st, Unpublished: l.Documents}, l.WithDigests().Spec.Manifests
 	only := func(these, others []cluster.Manifest) (bodies [][]byte, err error) {
 		for _, m := range these {
@@ -84,13 +85,13 @@ func manifestObjects(ctx context.Context, rec cluster.Record, l cli.Loaded, st *
 		return nil, err
 	}
 	objects, err := compare.Objects(before, after)
-	return slices.DeleteFunc(objects, func(o cluster.ObjectChange) bool {
-		return o.Change == cluster.ChangeDeleted || o.Change == cluster.ChangeLeft
+	return slices.DeleteFunc(objects, func(o live.ObjectChange) bool {
+		return o.Change == live.ChangeDeleted || o.Change == live.ChangeLeft
 	}), err
 }
 
 // objectID is the same for an object in whatever version of its API. Without a namespace it may be in the default one.
-func objectID(o cluster.ObjectChange) string {
+func objectID(o live.ObjectChange) string {
 	group, _, found := strings.Cut(o.APIVersion, "/")
 	if !found {
 		group = ""

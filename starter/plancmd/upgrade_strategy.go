@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/specs/check"
 	"github.com/ichor-project/ichor/starter/cli"
@@ -46,14 +47,14 @@ func (s *StrategyFlags) AddStrategyFlags(c *cobra.Command) {
 }
 
 // Strategy returns the spec's strategy with the fields of file and flags, checked for a cluster with this spec. Merged into that
-// spec again, it stays the same. All problems are returned at once, as cluster.Problems.
+// spec again, it stays the same. All problems are returned at once, as input.Problems.
 func (s *StrategyFlags) Strategy(a *cli.App, spec cluster.Spec, recorded func() cluster.Record) (upgradeplan.StrategyOverride, error) {
 	out, pos, err := s.read(a)
-	var problems cluster.Problems
+	var problems input.Problems
 	if err != nil && (!errors.As(err, &problems) || len(pos) == 0) {
 		return upgradeplan.StrategyOverride{}, err
 	}
-	written := cluster.Positions{}
+	written := input.Positions{}
 	maps.Copy(written, pos)
 	if err := s.applyFlags(&out, written); err != nil {
 		return upgradeplan.StrategyOverride{}, err
@@ -73,7 +74,7 @@ func (s *StrategyFlags) Strategy(a *cli.App, spec cluster.Spec, recorded func() 
 			names = append(names, name)
 		}
 	}
-	var found cluster.Problems
+	var found input.Problems
 	for _, r := range upgradeplan.CheckStrategy(merged.Strategy, names) {
 		found.Add(strings.TrimPrefix(r.Field, "strategy."), "%s", r.Reason)
 	}
@@ -84,7 +85,7 @@ func (s *StrategyFlags) Strategy(a *cli.App, spec cluster.Spec, recorded func() 
 	return merged, found.Err()
 }
 
-func (s *StrategyFlags) read(a *cli.App) (upgradeplan.UpgradeStrategy, cluster.Positions, error) {
+func (s *StrategyFlags) read(a *cli.App) (upgradeplan.UpgradeStrategy, input.Positions, error) {
 	var out upgradeplan.UpgradeStrategy
 	a.SpecFile, a.IsStrategy = "the strategy", true
 	if s.StrategyFile == "" {
@@ -102,7 +103,7 @@ func (s *StrategyFlags) read(a *cli.App) (upgradeplan.UpgradeStrategy, cluster.P
 }
 
 // applyFlags sets the fields whose flags are given, and adds them to written.
-func (s *StrategyFlags) applyFlags(out *upgradeplan.UpgradeStrategy, written cluster.Positions) error {
+func (s *StrategyFlags) applyFlags(out *upgradeplan.UpgradeStrategy, written input.Positions) error {
 	for _, f := range []struct {
 		flag, field string
 		set         func()
@@ -117,7 +118,7 @@ func (s *StrategyFlags) applyFlags(out *upgradeplan.UpgradeStrategy, written clu
 	} {
 		if s.changed(f.flag) {
 			f.set()
-			written[f.field] = cluster.Position{Line: 1}
+			written[f.field] = input.Position{Line: 1}
 		}
 	}
 	if !s.changed("window") {

@@ -8,17 +8,17 @@ import (
 	"text/tabwriter"
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // changeTexts describes the changes that leave an object as it is.
 var changeTexts = map[string]string{
-	cluster.ChangeAbsent:    "not created again: it was deleted in the cluster",
-	cluster.ChangeForeign:   "not changed: another tool manages it",
-	cluster.ChangeLeft:      "kept: Talos does not render it any more",
-	cluster.ChangeUnchanged: "not changed",
+	live.ChangeAbsent:    "not created again: it was deleted in the cluster",
+	live.ChangeForeign:   "not changed: another tool manages it",
+	live.ChangeLeft:      "kept: Talos does not render it any more",
+	live.ChangeUnchanged: "not changed",
 }
 
 // printManifestDiff prints how an upgrade would change the objects of manifests, and the assumptions behind that.
@@ -29,7 +29,7 @@ func printManifestDiff(out io.Writer, r api.UpgradeResult) error {
 	}
 	for _, t := range []struct {
 		title   string
-		changes []cluster.ObjectChange
+		changes []live.ObjectChange
 	}{{"Objects of the spec's manifests", d.Changes}, {"Objects that Talos renders", d.Bootstrap}} {
 		if err := printObjects(out, t.title, t.changes); err != nil {
 			return err
@@ -51,7 +51,7 @@ func printManifestDiff(out io.Writer, r api.UpgradeResult) error {
 	return nil
 }
 
-func printObjects(out io.Writer, title string, changes []cluster.ObjectChange) error {
+func printObjects(out io.Writer, title string, changes []live.ObjectChange) error {
 	if len(changes) == 0 {
 		return nil
 	}
@@ -77,7 +77,7 @@ func printObjects(out io.Writer, title string, changes []cluster.ObjectChange) e
 // changesObjects reports whether an upgrade without stages would change Kubernetes objects.
 func changesObjects(r api.UpgradeResult) bool {
 	return r.Manifests != nil && slices.ContainsFunc(slices.Concat(r.Manifests.Changes, r.Manifests.Bootstrap),
-		func(c cluster.ObjectChange) bool { return changeTexts[c.Change] == "" })
+		func(c live.ObjectChange) bool { return changeTexts[c.Change] == "" })
 }
 
 // PrintBootstrap prints what an upgrade has done to the objects that Talos renders, and to those of former manifests.

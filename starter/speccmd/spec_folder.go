@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
@@ -47,7 +48,7 @@ type FolderSpec struct {
 	cli.Loaded
 	File     string
 	nameLine int
-	problems cluster.Problems
+	problems input.Problems
 }
 
 // Name is that of the cluster, or of its file if that has no valid one.
@@ -93,7 +94,7 @@ func ReadFolder(ctx context.Context, a *cli.App, folder string, onlyCheck bool) 
 	for _, s := range f.Specs {
 		f.wrong.add(s.File, s.Name(), s.problems)
 		if first, twice := files[s.Name()]; twice {
-			f.wrong.add(s.File, s.Name(), cluster.Problems{{
+			f.wrong.add(s.File, s.Name(), input.Problems{{
 				Field: "metadata.name", Line: s.nameLine,
 				Reason: fmt.Sprintf("is also the name in %s; a cluster has one file, so rename or remove one of them", first),
 			}})
@@ -155,7 +156,7 @@ func (f *Folder) add(file string) error {
 		return nil
 	}
 	_, found := checkFleetFile(kind, data)
-	problems, _ := errors.AsType[cluster.Problems](found) // there are no other errors
+	problems, _ := errors.AsType[input.Problems](found) // there are no other errors
 	f.wrong.add(file, "", problems)
 	return nil
 }
@@ -186,10 +187,10 @@ func (f *Folder) PrintUnread(out io.Writer) {
 }
 
 // folderProblems has problems by the files in which they are, and each only once.
-type folderProblems map[string]map[cluster.Problem]*folderProblem
+type folderProblems map[string]map[input.Problem]*folderProblem
 
 type folderProblem struct {
-	cluster.Problem
+	input.Problem
 	// order is its number in the file; clusters are those that have it from a base.
 	order    int
 	clusters []string
@@ -199,7 +200,7 @@ type folderProblem struct {
 var itemNumber = regexp.MustCompile(`\[[0-9]+\]`)
 
 // add adds the problems of a file, and those that its cluster has from bases.
-func (all folderProblems) add(file, clusterName string, problems cluster.Problems) {
+func (all folderProblems) add(file, clusterName string, problems input.Problems) {
 	for _, p := range problems {
 		in, inBase := cmp.Or(p.File, file), p.File != ""
 		p.File = ""
@@ -208,7 +209,7 @@ func (all folderProblems) add(file, clusterName string, problems cluster.Problem
 			key.Field = itemNumber.ReplaceAllString(p.Field, "[]")
 		}
 		if all[in] == nil {
-			all[in] = map[cluster.Problem]*folderProblem{}
+			all[in] = map[input.Problem]*folderProblem{}
 		}
 		if all[in][key] == nil {
 			all[in][key] = &folderProblem{Problem: p, order: len(all[in])}
@@ -222,8 +223,8 @@ func (all folderProblems) add(file, clusterName string, problems cluster.Problem
 func (all folderProblems) err() error {
 	var out cli.BadFiles
 	for _, file := range slices.Sorted(maps.Keys(all)) {
-		var problems cluster.Problems
-		affects := map[cluster.Problem][]string{}
+		var problems input.Problems
+		affects := map[input.Problem][]string{}
 		for _, p := range slices.SortedFunc(maps.Values(all[file]), func(a, b *folderProblem) int { return cmp.Or(a.Line-b.Line, a.order-b.order) }) {
 			problems, affects[p.Problem] = append(problems, p.Problem), slices.Compact(slices.Sorted(slices.Values(p.clusters)))
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	client "github.com/ichor-project/ichor/internal/clients/postgres"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/postgres"
 	"github.com/ichor-project/ichor/testsuite/promise"
@@ -144,7 +145,7 @@ func (d database) number(sql string) int64 {
 	return n
 }
 
-func (d database) state() cluster.DatabaseState {
+func (d database) state() live.DatabaseState {
 	d.t.Helper()
 	has, err := client.Inspect(d.t.Context(), d.Database)
 	must(d.t, err)

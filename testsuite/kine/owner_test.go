@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	client "github.com/ichor-project/ichor/internal/clients/postgres"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/postgres"
 	"github.com/ichor-project/ichor/testsuite/proc"
@@ -25,13 +26,13 @@ const countTables = `SELECT count(*) FROM pg_tables WHERE schemaname = 'public'`
 func TestClaimAndDrop(t *testing.T) {
 	t.Parallel()
 	d, ctx := newDatabase(t, shared), t.Context()
-	empty := cluster.DatabaseState{Address: fmt.Sprintf("127.0.0.1:%d/%s", shared.Port, d.name), MayCreate: true, MayUse: true, Connections: 297}
-	empty.Risks = []cluster.DatabaseRisk{cluster.RiskNoFsync}
+	empty := live.DatabaseState{Address: fmt.Sprintf("127.0.0.1:%d/%s", shared.Port, d.name), MayCreate: true, MayUse: true, Connections: 297}
+	empty.Risks = []live.DatabaseRisk{live.RiskNoFsync}
 	taken := empty
 	taken.Owner, taken.Objects, taken.Emptied = demo, true, true
 	for i, step := range []struct {
 		do   func() error
-		want cluster.DatabaseState
+		want live.DatabaseState
 	}{
 		{func() error { return client.Drop(ctx, d.Database, demo) }, empty},
 		{func() error { return client.Claim(ctx, d.Database, demo) }, taken},

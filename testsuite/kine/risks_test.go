@@ -16,13 +16,13 @@ import (
 	"github.com/superfly/ltx"
 
 	client "github.com/ichor-project/ichor/internal/clients/postgres"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/testsuite/postgres"
 	"github.com/ichor-project/ichor/testsuite/seaweedfs"
 )
 
-func (d database) awaitRisks(want ...cluster.DatabaseRisk) {
+func (d database) awaitRisks(want ...live.DatabaseRisk) {
 	d.t.Helper()
 	until(d.t, func() error {
 		if got := d.state().Risks; !slices.Equal(got, want) {
@@ -36,21 +36,21 @@ func TestCommitsAreSynchronous(t *testing.T) {
 	t.Parallel()
 	d := newDatabase(t, shared)
 	d.exec(`ALTER DATABASE ` + d.name + ` SET synchronous_commit = off`)
-	d.awaitRisks(cluster.RiskAsyncCommit, cluster.RiskNoFsync)
+	d.awaitRisks(live.RiskAsyncCommit, live.RiskNoFsync)
 	must(t, client.Claim(t.Context(), d.Database, demo))
-	d.awaitRisks(cluster.RiskNoFsync) // also for older images
+	d.awaitRisks(live.RiskNoFsync) // also for older images
 
 	d.exec(`ALTER ROLE ` + d.name + ` IN DATABASE ` + d.name + ` SET synchronous_commit = local`)
-	d.awaitRisks(cluster.RiskAsyncCommit, cluster.RiskNoFsync)
+	d.awaitRisks(live.RiskAsyncCommit, live.RiskNoFsync)
 	d.exec(`ALTER TABLE kine ADD CONSTRAINT synchronous CHECK (current_setting('synchronous_commit') = 'on') NOT VALID`)
 	must(t, d.replace("by the worker", aNamespace))
 	d.exec(`ALTER ROLE ` + d.name + ` IN DATABASE ` + d.name + ` SET synchronous_commit = off`)
 	startPlane(t, d.Database).put(pods+"a", "a", 0)
 
-	_, _, do := plan.DescribeRisk(d.Address(), cluster.RiskAsyncCommit)
+	_, _, do := plan.DescribeRisk(d.Address(), live.RiskAsyncCommit)
 	statement, _, _ := strings.Cut(strings.TrimPrefix(string(do), "as its user, run "), ";")
 	d.exec(`SET ROLE ` + d.name + `; ` + statement)
-	d.awaitRisks(cluster.RiskNoFsync)
+	d.awaitRisks(live.RiskNoFsync)
 }
 
 func TestAnAsynchronousStandbyIsARisk(t *testing.T) {
@@ -62,12 +62,12 @@ func TestAnAsynchronousStandbyIsARisk(t *testing.T) {
 	must(t, err)
 	t.Cleanup(func() { must(t, standby.Stop()) })
 	must(t, s.Set(t.Context(), "synchronous_standby_names", ""))
-	d.awaitRisks(cluster.RiskAsyncStandby)
+	d.awaitRisks(live.RiskAsyncStandby)
 	must(t, s.Set(t.Context(), "synchronous_standby_names", "*"))
 	d.awaitRisks()
 }
 
-func (b *bucket) wantRisks(generation int, want ...cluster.DatabaseRisk) {
+func (b *bucket) wantRisks(generation int, want ...live.DatabaseRisk) {
 	b.t.Helper()
 	if got, err := b.Risks(b.t.Context(), generation); err != nil || !slices.Equal(got, want) {
 		b.t.Errorf("the risks are %v, %v; want %v", got, err, want)
@@ -97,7 +97,7 @@ func TestSQLiteExpiringBucketIsARisk(t *testing.T) {
 			}
 			_, _ = io.WriteString(w, "<LifecycleConfiguration><Rule>"+rule+"</Rule></LifecycleConfiguration>") // the client notices
 		})
-		if got, err := b.Risks(t.Context(), 1); err != nil || slices.Contains(got, cluster.RiskExpiry) != ends {
+		if got, err := b.Risks(t.Context(), 1); err != nil || slices.Contains(got, live.RiskExpiry) != ends {
 			t.Errorf("%s: %v, %v", rule, got, err)
 		}
 	}
@@ -105,8 +105,8 @@ func TestSQLiteExpiringBucketIsARisk(t *testing.T) {
 		w.Header().Set("X-Amz-Expiration", `expiry-date="Sun, 23 Dec 2035 00:00:00 GMT", rule-id="all"`)
 		pass.ServeHTTP(w, r)
 	})
-	b.wantRisks(0, cluster.RiskExpiry)
-	b.wantRisks(1, cluster.RiskExpiry)
+	b.wantRisks(0, live.RiskExpiry)
+	b.wantRisks(1, live.RiskExpiry)
 	if left := b.objects(b.prefix + "/probe"); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
@@ -119,7 +119,7 @@ func TestSQLiteRefusedDeletionsDoNotFillTheDisk(t *testing.T) {
 	n := b.serving(1)
 	n.gateway.Intercept(seaweedfs.NoDeletions)
 	b.gateway.Intercept(seaweedfs.NoDeletions)
-	b.wantRisks(1, cluster.RiskNoDeletions)
+	b.wantRisks(1, live.RiskNoDeletions)
 	revision := n.put(oneKey, "kept", 0)
 	last := ltx.FormatFilename(transactions, transactions)
 	for len(b.objects(b.folder(1)+"0000/"+last)) == 0 {
@@ -148,7 +148,7 @@ func TestSQLiteFilesPileUp(t *testing.T) {
 	}
 	b.wantRisks(1)
 	must(t, errors.Join(put("0001/", 2, last-1), put("0000/", last-1, last-1), put("0000/", last, last)))
-	b.wantRisks(1, cluster.RiskNoDeletions)
+	b.wantRisks(1, live.RiskNoDeletions)
 	var paged atomic.Bool
 	b.gateway.Intercept(func(w http.ResponseWriter, r *http.Request, pass http.Handler) {
 		paged.CompareAndSwap(false, r.URL.Query().Has("continuation-token"))

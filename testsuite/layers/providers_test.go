@@ -16,8 +16,8 @@ import (
 
 // knowProviders are the providers, the catalog, and what lies below these.
 var knowProviders = []string{
-	"internal/cloud/...", "internal/model/catalog", "examples/...", "internal/model/cluster", "internal/base/remedy", "internal/secrets/...",
-	"internal/clients/replica",
+	"internal/cloud/...", "internal/model/catalog", "examples/...", "internal/model/cluster", "internal/model/cluster/validate",
+	"internal/base/remedy", "internal/secrets/...", "internal/clients/replica",
 }
 
 // namesProviders are the other files that may name a provider, with the reason.

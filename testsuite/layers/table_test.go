@@ -57,6 +57,9 @@ var outdated = map[string]string{
 	"gopkg.in/yaml.v2": "go.yaml.in/yaml", "gopkg.in/yaml.v3": "go.yaml.in/yaml",
 }
 
+// belowChecks are the packages below those that read and validate specs.
+var belowChecks = []string{"internal/model/cluster", "internal/model/cluster/input"}
+
 // model, contract and below are the packages below Talos' client, a provider, and other clients.
 var (
 	model    = []string{"internal/model/catalog", "internal/model/cluster/...", "internal/model/plan/...", "internal/base/fault", "internal/secrets"}
@@ -86,16 +89,25 @@ var decides = []string{
 
 // table has the rules for imports. The test fails for a package of the product without a row.
 var table = []layer{
+	{path: "internal/model/cluster/input", only: join(std, []string{"golang.org/x/text/"}), not: phrase, never: systems},
 	{
-		path: "internal/model/cluster/...", may: []string{"internal/model/cluster"},
-		only: join(std, []string{"github.com/blang/semver/v4", "sigs.k8s.io/yaml", "go.yaml.in/yaml/", "golang.org/x/text/"}), not: phrase, never: systems,
+		path: "internal/model/cluster", may: []string{"internal/model/cluster/input"}, only: join(std, []string{"github.com/blang/semver/v4"}), not: phrase,
+		never: systems,
+	},
+	{path: "internal/model/cluster/live internal/model/cluster/validate", may: belowChecks, only: std, not: phrase, never: systems},
+	{
+		path: "internal/model/cluster/decode", may: join(belowChecks, []string{"internal/model/cluster/validate"}),
+		only: join(std, []string{"sigs.k8s.io/yaml", "go.yaml.in/yaml/"}), not: phrase, never: systems,
 	},
 	{path: "internal/base/build internal/base/download internal/base/phrase internal/base/remedy docs/reference", only: std, not: ours, never: systems},
 	{path: "internal/base/fault", only: std, not: phrase, never: systems},
 
 	{path: "internal/secrets", may: []string{"internal/model/cluster", "internal/base/fault"}, only: std, not: words, never: systems},
 	{path: "internal/model/gitops", may: []string{"internal/model/cluster/...", "internal/model/plan/...", "internal/base/fault"}, only: std, never: systems},
-	{path: "internal/model/plan/outdated", may: []string{"internal/model/cluster", "internal/model/gitops", "internal/model/plan"}, only: std, never: systems},
+	{
+		path: "internal/model/plan/outdated", may: []string{"internal/model/cluster/...", "internal/model/gitops", "internal/model/plan"},
+		only: std, never: systems,
+	},
 	{
 		path: "internal/model/plan/...",
 		may:  []string{"internal/model/plan/...", "internal/model/catalog", "internal/model/cluster/...", "internal/base/fault"}, only: std, never: systems,

@@ -62,11 +62,11 @@ func drawLife(t *testing.T, seed uint64, onPool bool, sum *totals) {
 	}
 	// Failures go to t, so rapid does not shrink: a life takes seconds, and its second run may differ.
 	rapid.Check(t, func(random *rapid.T) {
-		synctest.Test(t, func(t *testing.T) { live(t, random, seed, onPool, sum) })
+		synctest.Test(t, func(t *testing.T) { runLife(t, random, seed, onPool, sum) })
 	})
 }
 
-func live(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *totals) {
+func runLife(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *totals) {
 	l := NewLife(t, random)
 	l.storesData = seed%10 == 2
 	l.alarms, l.moves = hasAlarms(seed), hasMoves(seed) && !onPool

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
@@ -55,7 +55,7 @@ type Planned struct {
 		Count int
 	}
 	Changes []plan.FieldChange
-	Configs []cluster.GroupConfig
+	Configs []live.GroupConfig
 	Removes []string
 	Stages  []upgradeplan.StagePlan
 	Drift   []driftplan.Difference

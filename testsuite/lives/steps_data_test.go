@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // advisesLoss finds the replacement of a dead node together with its consent.
@@ -51,7 +51,7 @@ func (l *Life) riskData() {
 // acceptLoss follows the advice in a text, which has to name the data of a dead node.
 func (l *Life) acceptLoss(node, data, text string) {
 	found := advisesLoss.FindStringSubmatch(text)
-	if found == nil || !strings.Contains(text, data) || !slices.Contains(strings.Fields(found[1]), cluster.LossNames([]string{data})[0]) {
+	if found == nil || !strings.Contains(text, data) || !slices.Contains(strings.Fields(found[1]), live.LossNames([]string{data})[0]) {
 		l.T.Fatalf("no advice names %s:\n%s", data, text)
 	}
 	l.World.GiveUp(node)

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
@@ -29,7 +30,7 @@ import (
 // withoutVersion drops the versions from the answers of nodes, as they are missing early in a boot.
 type withoutVersion struct{ activities.Machines }
 
-func (w withoutVersion) Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error) {
+func (w withoutVersion) Facts(ctx context.Context, bundle secrets.Value, address string) (live.NodeFacts, error) {
 	f, err := w.Machines.Facts(ctx, bundle, address)
 	f.Version = ""
 	return f, err
@@ -42,11 +43,11 @@ func TestAdviceForNodesAndEtcd(t *testing.T) {
 		servers = append(servers, l.Server(fmt.Sprint("demo-cp-", i), p.ControlPlane(), withOldTalos))
 	}
 	a := newAdvised(t, l, p, servers...)
-	var last cluster.EtcdHealth
+	var last live.EtcdHealth
 	stack.Until(t, "etcd has three voters", func() bool {
 		var err error
 		last, err = a.machines.EtcdHealth(t.Context(), a.bundle, a.address(2))
-		return err == nil && len(last.Members) == 3 && !slices.ContainsFunc(last.Members, func(m cluster.EtcdMember) bool { return m.Learner })
+		return err == nil && len(last.Members) == 3 && !slices.ContainsFunc(last.Members, func(m live.EtcdMember) bool { return m.Learner })
 	})
 	person, first := a.person(a.preflight), l.Fleet.Node(servers[0].UUID)
 
@@ -54,7 +55,7 @@ func TestAdviceForNodesAndEtcd(t *testing.T) {
 	advice.Follow(t, person, "NOSPACE on member", remedy.FreeEtcdSpace(a.address(0), a.address(1), a.address(2)))
 
 	first.Inject(talosnode.Faults{InstallExitCode: 1})
-	a.must(a.machines.Pull(t.Context(), a.bundle, a.address(0), a.installer("", newTalos), cluster.SystemImage, nil))
+	a.must(a.machines.Pull(t.Context(), a.bundle, a.address(0), a.installer("", newTalos), live.SystemImage, nil))
 	_, err := a.machines.Install(t.Context(), a.bundle, a.address(0), a.installer("", newTalos), "", nil)
 	advice.Look(t, a.person(func() string { return fmt.Sprint(err) }), "exit code 1", remedy.InstallerLog(a.address(0)), "installation failed")
 

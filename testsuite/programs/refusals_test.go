@@ -10,26 +10,26 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/model/program"
 )
 
 const (
 	older, newer  = "v1.13.5", "v1.14.1"
-	exits, leader = cluster.ExitsAtStart, cluster.ExitsAsLeader
+	exits, leader = live.ExitsAtStart, live.ExitsAsLeader
 )
 
 // setting is a part of a control plane's config, and what the program prints if it refuses that.
 type setting struct {
 	program, talos  string
 	machine, config string // of the sections machine and cluster
-	want            cluster.Failure
+	want            live.Failure
 	prints          string
 }
 
-func withArgs(name, section string) func(talos, args string, want cluster.Failure, prints string) setting {
-	return func(talos, args string, want cluster.Failure, prints string) setting {
+func withArgs(name, section string) func(talos, args string, want live.Failure, prints string) setting {
+	return func(talos, args string, want live.Failure, prints string) setting {
 		return setting{program: name, talos: talos, config: section + ": {extraArgs: {" + args + "}}", want: want, prints: prints}
 	}
 }
@@ -42,7 +42,7 @@ func (s setting) and(machine, config string) setting {
 func settings() []setting {
 	etcd, api := withArgs(program.Etcd, "etcd"), withArgs(program.APIServer, "apiServer")
 	manager, scheduler := withArgs(program.ControllerManager, "controllerManager"), withArgs(program.Scheduler, "scheduler")
-	kubelet := func(text string, want cluster.Failure, prints string) setting {
+	kubelet := func(text string, want live.Failure, prints string) setting {
 		return setting{program: program.Kubelet, talos: newer, machine: "kubelet: {" + text + "}", want: want, prints: prints}
 	}
 	const (
@@ -132,7 +132,7 @@ func TestRefusals(t *testing.T) {
 			cfg, err := configloader.NewFromBytes([]byte("version: v1alpha1\nmachine: {type: controlplane, " + s.machine + "}\n" +
 				"cluster: {controlPlane: {endpoint: 'https://endpoint.invalid'}, " + s.config + "}"))
 			check(t, err)
-			starts := machineconfig.Starts(cfg, cluster.RunsWith{Talos: s.talos, Kubernetes: all[0].version})
+			starts := machineconfig.Starts(cfg, live.RunsWith{Talos: s.talos, Kubernetes: all[0].version})
 			start := starts[slices.IndexFunc(starts, func(x program.Start) bool { return x.Program == b.name })]
 			if start.Version != b.version {
 				continue // the other etcd has it

@@ -25,12 +25,12 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/program"
 )
 
 // works is the verdict on a start without a failure.
-const works = cluster.Failure("")
+const works = live.Failure("")
 
 // run is one start of a program, in a folder of its own.
 type run struct {
@@ -46,7 +46,7 @@ type run struct {
 }
 
 // start runs the program as Talos would, until it exits or has accepted its settings, and returns the verdict and the output.
-func (b binary) start(t *testing.T, s program.Start) (cluster.Failure, string) {
+func (b binary) start(t *testing.T, s program.Start) (live.Failure, string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -100,9 +100,9 @@ func (b binary) start(t *testing.T, s program.Start) (cluster.Failure, string) {
 	case r.accepted.Load():
 		return works, out.String()
 	case r.led.Load():
-		return cluster.ExitsAsLeader, out.String()
+		return live.ExitsAsLeader, out.String()
 	}
-	return cluster.ExitsAtStart, out.String()
+	return live.ExitsAtStart, out.String()
 }
 
 func check(t *testing.T, err error) {

@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -68,7 +69,7 @@ func (r *run) prepare(ctx context.Context, o options) error {
 	var planned planResult
 	err = r.ichorJSON(ctx, &planned, "plan", "-f", specFile)
 	for _, w := range written.Warnings {
-		fmt.Println("Warning:", cluster.Problem{Field: w.Field, Reason: w.Reason})
+		fmt.Println("Warning:", input.Problem{Field: w.Field, Reason: w.Reason})
 	}
 	for _, lack := range planned.Lacks {
 		fmt.Println("The account lacks:", lack.Problem, lack.Remedy)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	ichor "github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -29,7 +29,7 @@ func TestBrokenInstaller(t *testing.T) {
 	c := ready(t)
 	worker := c.server(workers)
 	node, before := c.dial(worker), c.systemImages(worker)
-	c.must(node.Pull(t.Context(), image, ichor.SystemImage, nil))
+	c.must(node.Pull(t.Context(), image, live.SystemImage, nil))
 	if pulled := c.systemImages(worker); len(pulled) != len(before)+3 {
 		t.Errorf("a pull has not added three names to %v: %v", before, pulled)
 	}

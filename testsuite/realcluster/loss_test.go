@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	ichor "github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -78,7 +79,7 @@ func (c *cluster) fillEtcd(plane stack.Resource) {
 			c.t.Fatal("etcd does not have the quota of testdata/control-plane.yaml; run the scenario Create")
 		}
 		alarms, err := node.EtcdAlarms(ctx)
-		if slices.ContainsFunc(alarms, func(a ichor.EtcdAlarm) bool { return a.Type == ichor.AlarmNoSpace }) {
+		if slices.ContainsFunc(alarms, func(a live.EtcdAlarm) bool { return a.Type == ichor.AlarmNoSpace }) {
 			return nil
 		}
 		return errors.Join(refused, err)

@@ -30,6 +30,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/charts"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	dev "github.com/ichor-project/ichor/testsuite/devcloud/kube"
@@ -216,10 +217,10 @@ func releaseOf(name string, c charts.Chart, values string) cluster.Release {
 	return cluster.Release{Name: name, Namespace: name, Archive: c.Archive, Values: [][]byte{[]byte(values)}, Digest: c.SHA256() + values}
 }
 
-type action func(context.Context, cluster.Release, cluster.ReleaseOptions, func(string)) ([]cluster.ObjectChange, error)
+type action func(context.Context, cluster.Release, cluster.ReleaseOptions, func(string)) ([]live.ObjectChange, error)
 
 // finish repeats an action while it may succeed later, as the worker does.
-func finish(t *testing.T, do action, r cluster.Release) (changes []cluster.ObjectChange, err error) {
+func finish(t *testing.T, do action, r cluster.Release) (changes []live.ObjectChange, err error) {
 	t.Helper()
 	eventually(t, func() error {
 		if changes, err = do(t.Context(), r, cluster.ReleaseOptions{}, nil); err != nil && fault.Retryable(err) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/charts"
 )
 
@@ -69,7 +70,7 @@ func leftovers(t *testing.T, p *plane) {
 				want = append(want, "ConfigMap "+name+"/"+object+" deleted")
 			}
 			planned := must(do(t.Context(), r, cluster.ReleaseOptions{DryRun: true}, nil))(t)
-			wantChanges(t, slices.DeleteFunc(planned, func(c cluster.ObjectChange) bool { return c.Change != cluster.ChangeDeleted }), want...)
+			wantChanges(t, slices.DeleteFunc(planned, func(c live.ObjectChange) bool { return c.Change != live.ChangeDeleted }), want...)
 			wantChanges(t, must(finish(t, do, r))(t), want...)
 			p.wantConfigMaps(t, name, stay...)
 		})

@@ -22,6 +22,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/charts"
 )
@@ -117,7 +118,7 @@ func missingDependency(t *testing.T, p *plane) {
 			t.Fatal(err)
 		}
 	}
-	newest := func(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, said func(string)) ([]cluster.ObjectChange, error) {
+	newest := func(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, said func(string)) ([]live.ObjectChange, error) {
 		if archive, err := os.ReadFile(filepath.Join(dir, "a", "a-1.0.0.tgz")); err == nil {
 			r.Archive = archive
 		}

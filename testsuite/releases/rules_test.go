@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/charts"
 )
@@ -50,16 +51,16 @@ func wantRefusal(t *testing.T, do action, r cluster.Release, want ...string) {
 }
 
 // texts lists the changes of objects that do not stay as they are.
-func texts(changes []cluster.ObjectChange) (out []string) {
+func texts(changes []live.ObjectChange) (out []string) {
 	for _, c := range changes {
-		if c.Change != cluster.ChangeUnchanged {
+		if c.Change != live.ChangeUnchanged {
 			out = append(out, strings.Join(strings.Fields(fmt.Sprint(c, " ", c.Change, " ", strings.Join(c.Fields, ","), " ", c.Why)), " "))
 		}
 	}
 	return out
 }
 
-func wantChanges(t *testing.T, changes []cluster.ObjectChange, want ...string) {
+func wantChanges(t *testing.T, changes []live.ObjectChange, want ...string) {
 	t.Helper()
 	if diff := cmp.Diff(want, texts(changes)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -237,7 +238,7 @@ func refusedObject(t *testing.T, p *plane) {
 
 // dryRun names objects, fields and hooks, and changes nothing. Restore undoes changes by hand, by an upgrade.
 func dryRun(t *testing.T, p *plane) {
-	dry := func(do action, version string) []cluster.ObjectChange {
+	dry := func(do action, version string) []live.ObjectChange {
 		return must(do(t.Context(), releaseOf("dry", hooked, "version: "+version), cluster.ReleaseOptions{DryRun: true}, nil))(t)
 	}
 	wantChanges(t, dry(p.InstallRelease, "1"), "ConfigMap dry/only-1 created", "Job dry/init hook pre-install", "Job dry/seed hook post-install")

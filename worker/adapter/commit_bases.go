@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/specs/specfile"
 )
 
@@ -22,7 +23,7 @@ func basesDigest(folder fs.FS, data []byte) string {
 		return ""
 	}
 	named := func(field, file string) {
-		if file != "" && m.Locate(cluster.Problems{{Field: field + ".file"}})[0].File != "" {
+		if file != "" && m.Locate(input.Problems{{Field: field + ".file"}})[0].File != "" {
 			text, _ := fs.ReadFile(folder, file) // the check of the spec has read it
 			digests = append(digests, cluster.Digest(text)...)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/specs/compare"
@@ -75,7 +76,7 @@ func (Configs) WithAdmins(config secrets.Value, spec cluster.Spec, former []stri
 func (Configs) Digest(config secrets.Value) (string, error) { return machineconfig.Digest(config) }
 
 // Patches implements activities.MachineConfigs.
-func (Configs) Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from activities.ExistingCluster) ([]cluster.GroupConfig, error) {
+func (Configs) Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from activities.ExistingCluster) ([]live.GroupConfig, error) {
 	return compare.Patches(ctx, rec, want, from)
 }
 
@@ -100,7 +101,7 @@ func (Configs) WithNetwork(config, of secrets.Value) (secrets.Value, bool, error
 }
 
 // Images implements activities.MachineConfigs.
-func (Configs) Images(config secrets.Value) (cluster.Images, error) {
+func (Configs) Images(config secrets.Value) (live.Images, error) {
 	return machineconfig.ReadImages(config)
 }
 
@@ -125,6 +126,6 @@ func (Configs) UnknownTo(config secrets.Value, version string) ([]string, error)
 }
 
 // BootstrapImages implements activities.MachineConfigs.
-func (Configs) BootstrapImages(config secrets.Value, version string) (cluster.BootstrapImages, error) {
+func (Configs) BootstrapImages(config secrets.Value, version string) (live.BootstrapImages, error) {
 	return machineconfig.PredictBootstrapImages(config, version)
 }

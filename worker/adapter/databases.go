@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/postgres"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -16,7 +17,7 @@ import (
 type Databases struct{ Files etcd.Files }
 
 // Inspect implements activities.Databases.
-func (Databases) Inspect(ctx context.Context, db secrets.Database) (cluster.DatabaseState, error) {
+func (Databases) Inspect(ctx context.Context, db secrets.Database) (live.DatabaseState, error) {
 	return postgres.Inspect(ctx, db)
 }
 
@@ -80,6 +81,6 @@ func (Kine) With(config secrets.Value, k activities.KineSettings) (secrets.Value
 }
 
 // Pod implements activities.KineConfigs.
-func (Kine) Pod(config secrets.Value) (cluster.SystemPod, error) {
+func (Kine) Pod(config secrets.Value) (live.SystemPod, error) {
 	return machineconfig.KinePod(config)
 }

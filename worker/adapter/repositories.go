@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/helm"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -141,7 +142,7 @@ func (c specChecker) spec(ctx context.Context, st *specStore, files fs.FS, name 
 	if ctx.Err() != nil {
 		return f, ctx.Err()
 	}
-	var problems cluster.Problems
+	var problems input.Problems
 	if errors.As(err, &problems) {
 		if strings.HasPrefix(src.Name, cluster.ObjectSourcePrefix) {
 			problems = withoutLines(problems)
@@ -176,7 +177,7 @@ func (c specChecker) spec(ctx context.Context, st *specStore, files fs.FS, name 
 }
 
 // withoutLines removes the lines of problems: those of an object are not the ones that people have written.
-func withoutLines(problems cluster.Problems) cluster.Problems {
+func withoutLines(problems input.Problems) input.Problems {
 	out := slices.Clone(problems)
 	for i := range out {
 		out[i].Line = 0

@@ -5,6 +5,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -58,7 +60,7 @@ type Removals struct {
 	// RemoveAddons are addons that the spec lacks and whose removal is confirmed. Without it, or Prune, their objects stay.
 	RemoveAddons []string `json:"removeAddons,omitempty"`
 	// Lose names the local volumes that may be lost with the machines that the change deletes.
-	Lose cluster.LossConsent `json:"lose,omitempty"`
+	Lose live.LossConsent `json:"lose,omitempty"`
 }
 
 // SpecOrigin names the file and the commit of a spec. Every field may be empty.
@@ -75,7 +77,7 @@ type SpecOrigin struct {
 // UnmarshalJSON remembers every problem, by field and without values. Together with Dropped it is as strict as the CLI.
 func (in *ApplyInput) UnmarshalJSON(b []byte) error { return in.decode(b, decode.Stored) }
 
-func (in *ApplyInput) decode(b []byte, into func([]byte, any) (cluster.Positions, error)) error {
+func (in *ApplyInput) decode(b []byte, into func([]byte, any) (input.Positions, error)) error {
 	type plain ApplyInput
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(b, &fields) == nil && len(fields["state"]) > 0 { // an earlier run has written it

@@ -6,6 +6,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -28,7 +29,7 @@ func DatabaseNotices(s GroupStatus, standing []string) []cluster.Notice {
 	down := db.StopsAPI(knownSilent(s, standing))
 	if db.Fault != "" && (!down || slices.Contains(standing, noticeWorkersDatabase)) {
 		means := "The cluster works, but backups and changes fail."
-		if db.Fault != cluster.DatabaseUnreachable {
+		if db.Fault != live.DatabaseUnreachable {
 			means = "Backups and changes fail. The Kubernetes API may stop when the control planes connect again."
 		}
 		out = append(out, cluster.Notice{
@@ -85,15 +86,15 @@ func notServing(s GroupStatus) []GroupMember {
 func databaseAdvice(s GroupStatus, reach remedy.Remedy) remedy.Remedy {
 	apply := "give the reference in " + cluster.KineURLField + " the new URL, then run: " + remedy.ApplyEdited(remedy.File)
 	switch s.Database.Fault {
-	case cluster.DatabaseRefuses:
+	case live.DatabaseRefuses:
 		return "undo the change at the database; or, for a new password, " + apply
-	case cluster.DatabaseUnusable:
+	case live.DatabaseUnusable:
 		return "if the objects are in another database, " + apply + "; if they are lost, choose a backup to restore: " + remedy.ListBackups(s.Cluster.Name)
-	case cluster.DatabaseBlocked:
+	case live.DatabaseBlocked:
 		return "end that session in the database"
-	case cluster.DatabaseUnwritable:
+	case live.DatabaseUnwritable:
 		reach = "check the database's standby, disk and locks"
-	case cluster.DatabaseUnreachable:
+	case live.DatabaseUnreachable:
 	}
 	return reach + "; if it has moved, " + apply
 }

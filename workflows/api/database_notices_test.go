@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 func TestNoticesInAnOutageOfTheDatabase(t *testing.T) {
@@ -28,7 +29,7 @@ func TestNoticesInAnOutageOfTheDatabase(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := GroupStatus{
 				GroupFacts: GroupFacts{Role: cluster.RoleControlPlane}, Target: 1, Silent: at, Store: tc.store,
-				Database: cluster.DatabaseHealth{Address: "db:5432/kubernetes", Fault: cluster.DatabaseUnreachable},
+				Database: live.DatabaseHealth{Address: "db:5432/kubernetes", Fault: live.DatabaseUnreachable},
 				Members:  []GroupMember{{MemberStatus: MemberStatus{Name: "a", Phase: MemberReady}}},
 			}
 			s.Members[0].NotReady, s.Members[0].CloudState = at, tc.machine

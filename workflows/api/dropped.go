@@ -10,8 +10,8 @@ import (
 
 	"go.temporal.io/sdk/converter"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // Dropped names a part of an input or message that decoding accepts and does not use; empty if there is none. It is apart from
@@ -56,8 +56,8 @@ func (r keyReader) repeated(path string, t reflect.Type) string {
 			key, _ := r.tokens.Token()
 			var name string
 			name, inner = memberOf(t, fmt.Sprint(key))
-			if field = cluster.JoinField(path, name); seen[name] {
-				return cluster.Problem{
+			if field = input.JoinField(path, name); seen[name] {
+				return input.Problem{
 					Field: field, Line: 1 + bytes.Count(r.data[:r.tokens.InputOffset()], []byte("\n")), Reason: "is given twice; remove one",
 				}.String()
 			}

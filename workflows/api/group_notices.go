@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
@@ -198,7 +199,7 @@ func silenceNotices(s GroupStatus, standing []string) []cluster.Notice {
 }
 
 // EtcdNotices tell of problems of a cluster's etcd.
-func EtcdNotices(name string, problems []cluster.EtcdProblem) []cluster.Notice {
+func EtcdNotices(name string, problems []live.EtcdProblem) []cluster.Notice {
 	var out []cluster.Notice
 	for _, p := range problems {
 		if p.Node != "" {
@@ -241,9 +242,9 @@ func LeaderNotices(s GroupStatus) []cluster.Notice {
 // FaultNotices tell of the faults of a pool's machines.
 func FaultNotices(s GroupStatus) (out []cluster.Notice) {
 	for _, f := range s.Faults {
-		means := cmp.Or(map[cluster.FaultKind]string{
-			cluster.FaultIdentity: "The node works, but Ichor cannot reset its machine.",
-			cluster.FaultVIP:      "The endpoint answers only while another control plane has that address.",
+		means := cmp.Or(map[live.FaultKind]string{
+			live.FaultIdentity: "The node works, but Ichor cannot reset its machine.",
+			live.FaultVIP:      "The endpoint answers only while another control plane has that address.",
 		}[f.Kind], "The node is Ready, but its pods cannot use that volume.")
 		out = append(out, cluster.Notice{
 			ID: cmp.Or(f.Volume, "machine") + " of " + f.Node, Type: cluster.NoticeMachine, What: f.Node + ": " + f.What,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 )
 
@@ -64,7 +65,7 @@ func TestGroupNotices(t *testing.T) {
 				"if that is a config patch, correct it, and commit it or run: ichor apply -f FILE",
 		}},
 		"etcd": {cluster.RoleControlPlane, func(s *GroupStatus) {
-			s.Etcd = []cluster.EtcdProblem{{Node: "demo-2"}, {Alarm: "NOSPACE", Advice: "free space"}}
+			s.Etcd = []live.EtcdProblem{{Node: "demo-2"}, {Alarm: "NOSPACE", Advice: "free space"}}
 		}, []string{
 			"EtcdMemberMissing: control plane demo-2 is not a member of etcd → ichor replace demo demo-2",
 			"EtcdAlarm: etcd has raised an alarm: NOSPACE → free space",

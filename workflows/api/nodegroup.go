@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Signals that scale a node group. Each is also an update of the same name, which returns the result.
@@ -62,7 +63,7 @@ type ScaleRequest struct {
 	// Force deletes without draining.
 	Force bool `json:"force,omitempty"`
 	// Lose names the local volumes that may be lost.
-	Lose cluster.LossConsent `json:"lose,omitempty"`
+	Lose live.LossConsent `json:"lose,omitempty"`
 	// Drain overrides drain options of the group in the recorded spec.
 	Drain *cluster.DrainRequest `json:"drain,omitempty"`
 	// Cancel is the id of the request to cancel.
@@ -227,18 +228,18 @@ type GroupStatus struct {
 	// Backups says that the cluster is not backed up any more; only in the group of the control planes.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Etcd are the problems of etcd; only in the group of the control planes.
-	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
+	Etcd []live.EtcdProblem `json:"etcd,omitempty"`
 	// Leaderless are the components of Kubernetes that have no leader; only in the group of the control planes.
 	Leaderless []string `json:"leaderless,omitempty"`
 	// LockedOut says that the nodes seem to refuse the worker; only in the group of the control planes.
 	LockedOut bool `json:"lockedOut,omitempty"`
 	// Faults are the first of those of a pool's machines.
-	Faults []cluster.MachineFault `json:"faults,omitempty"`
+	Faults []live.MachineFault `json:"faults,omitempty"`
 	// Database is the state of that of a cluster with kine; only in the group of the control planes.
-	Database cluster.DatabaseHealth `json:"database,omitzero"`
+	Database live.DatabaseHealth `json:"database,omitzero"`
 	// Holds are the first of the nodes that ended workflows have left held, as they were at the time HoldsSeen and at each read since.
-	Holds     []cluster.LeftHold `json:"holds,omitempty"`
-	HoldsSeen time.Time          `json:"holdsSeen,omitzero"`
+	Holds     []live.LeftHold `json:"holds,omitempty"`
+	HoldsSeen time.Time       `json:"holdsSeen,omitzero"`
 }
 
 // ActivityWatchNodes is the activity by which a group reads its ready nodes.

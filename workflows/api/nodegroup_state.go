@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -135,22 +136,22 @@ type GroupState struct {
 	// APISeen is when the Kubernetes API first answered a group that started before it.
 	APISeen time.Time `json:"apiSeen,omitzero"`
 	// Silent is GroupStatus.Silent, and Etcd GroupStatus.Etcd.
-	Silent time.Time             `json:"silent,omitzero"`
-	Etcd   []cluster.EtcdProblem `json:"etcd,omitempty"`
+	Silent time.Time          `json:"silent,omitzero"`
+	Etcd   []live.EtcdProblem `json:"etcd,omitempty"`
 	// Leaderless is GroupStatus.Leaderless.
 	Leaderless []string `json:"leaderless,omitempty"`
 	// LockedOut is GroupStatus.LockedOut.
 	LockedOut bool `json:"lockedOut,omitempty"`
 	// Faults are those of the last read, for GroupStatus.Faults.
-	Faults []cluster.MachineFault `json:"faults,omitempty"`
+	Faults []live.MachineFault `json:"faults,omitempty"`
 	// Database is GroupStatus.Database.
-	Database cluster.DatabaseHealth `json:"database,omitzero"`
+	Database live.DatabaseHealth `json:"database,omitzero"`
 	// Store is GroupStatus.Store. Receivers are those that the cluster's spec had last; only the control planes' group knows them.
 	Store     string             `json:"store,omitempty"`
 	Receivers []cluster.Receiver `json:"receivers,omitempty"`
 	// Holds and HoldsSeen are those of GroupStatus.
-	Holds     []cluster.LeftHold `json:"holds,omitempty"`
-	HoldsSeen time.Time          `json:"holdsSeen,omitzero"`
+	Holds     []live.LeftHold `json:"holds,omitempty"`
+	HoldsSeen time.Time       `json:"holdsSeen,omitzero"`
 	// Backups says that the cluster is not backed up any more; only the control planes' group knows it.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Notices are the ids of the notices that people got, or will get. BackupNoticeSent says that one about Backups is among them.
@@ -220,7 +221,7 @@ type Member struct {
 	// Named says of a surge machine that a person has named the node that it replaces.
 	Named bool `json:"named,omitempty"`
 	// Lose is the consent of the requests that remove the member. A surge machine has that for the member which it replaces.
-	Lose cluster.LossConsent `json:"lose,omitempty"`
+	Lose live.LossConsent `json:"lose,omitempty"`
 	// PendingVolumeCheck is set from the removal of a member until its node is known to have no local volumes.
 	PendingVolumeCheck *Removal `json:"unchecked,omitempty"`
 	// PendingResetCheck is set from the removal of a member of a pool until its machine is known to be safe to reset. Force does not waive this check.

@@ -4,6 +4,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
@@ -60,7 +61,7 @@ type ReplaceNodeInput struct {
 	// Node is the name or the machine id of a node. Its machine may be deleted already.
 	Node string `json:"node"`
 	// Lose names the local volumes that may be lost.
-	Lose cluster.LossConsent `json:"lose,omitempty"`
+	Lose live.LossConsent `json:"lose,omitempty"`
 
 	Problem string `json:"-"`
 }
@@ -96,7 +97,7 @@ type RestoreInput struct {
 	// SkipFailedBackup is the consent to go on if the backup of what the restore replaces fails.
 	SkipFailedBackup bool `json:"skipFailedBackup,omitempty"`
 	// Lose names the local volumes that may be lost with the old control planes.
-	Lose cluster.LossConsent `json:"lose,omitempty"`
+	Lose live.LossConsent `json:"lose,omitempty"`
 	// OnlyIfGone refuses while the machine of a recorded control plane exists, so that none is deleted. With kine, only an empty
 	// database then gets the objects of the snapshot.
 	OnlyIfGone bool `json:"onlyIfGone,omitempty"`

@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 )
@@ -57,7 +58,7 @@ type RotateResult struct {
 	// OtherNodes are no member of a group, and have not got the new secrets.
 	OtherNodes []string `json:"otherNodes,omitempty"`
 	// Restarted are the workloads that were restarted, since they may use the Kubernetes API.
-	Restarted []cluster.WorkloadRef `json:"restarted,omitempty"`
+	Restarted []live.WorkloadRef `json:"restarted,omitempty"`
 	// Tokens are the Kubernetes Secrets with a new token of a service account; Encrypted counts those that were encrypted with the new key.
 	Tokens    []string `json:"tokens,omitempty"`
 	Encrypted int      `json:"encrypted,omitempty"`

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -162,7 +163,7 @@ type UpgradeRequest struct {
 	// current question.
 	Node string `json:"node,omitempty"`
 	// Lose is that of ReplaceNodeInput.
-	Lose cluster.LossConsent `json:"lose,omitempty"`
+	Lose live.LossConsent `json:"lose,omitempty"`
 	// PendingApproval is UpgradeStatus.PendingApproval as the sender of an approval has read it. If it is set, no other step is approved.
 	PendingApproval *string `json:"asks,omitempty"`
 	Reason          string  `json:"reason,omitempty"`
@@ -202,10 +203,10 @@ type UpgradeStatus struct {
 
 // NodeReplacement is a request SignalReplaceNode. It is in progress until it has a result or a failure.
 type NodeReplacement struct {
-	Node    string              `json:"node"`
-	Lose    cluster.LossConsent `json:"lose,omitempty"`
-	Result  *ReplaceNodeResult  `json:"result,omitempty"`
-	Failure *Failure            `json:"failure,omitempty"`
+	Node    string             `json:"node"`
+	Lose    live.LossConsent   `json:"lose,omitempty"`
+	Result  *ReplaceNodeResult `json:"result,omitempty"`
+	Failure *Failure           `json:"failure,omitempty"`
 	// Blocked is the failure after which it waits for a resume, or for the same request.
 	Blocked *Failure `json:"blocked,omitempty"`
 }
@@ -292,7 +293,7 @@ type NodeUpgradeInput struct {
 	// InPlace lets WorkReplace reinstall the node on its own machine if the pool has no free one.
 	InPlace bool `json:"inPlace,omitempty"`
 	// Lose names the local volumes that WorkReplace may lose.
-	Lose cluster.LossConsent `json:"lose,omitempty"`
+	Lose live.LossConsent `json:"lose,omitempty"`
 	// Relaxed is set in a corrective change.
 	Relaxed RelaxedChecks `json:"damage,omitzero"`
 }

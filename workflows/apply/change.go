@@ -4,6 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/repair"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -50,7 +51,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 	control := &upgrade.Control{
 		Book: book, Cluster: known, PlanProgress: planProgress, State: state, Strategy: strategy, PlanOnly: in.PlanOnly, Continued: in.State != nil,
 		NextRun: nextRun,
-		Replace: func(ctx workflow.Context, node string, lose cluster.LossConsent) (api.ReplaceNodeResult, bool, error) {
+		Replace: func(ctx workflow.Context, node string, lose live.LossConsent) (api.ReplaceNodeResult, bool, error) {
 			return repair.ReplaceWithin(ctx, book, known.ReportingGroups(), node, lose)
 		},
 	}

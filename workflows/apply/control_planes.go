@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -281,7 +282,7 @@ func readVIPs(ctx workflow.Context, book *runbook.Runbook, all []plan.ControlPla
 		if err != nil {
 			return err
 		}
-		all[i].LacksVIP = slices.ContainsFunc(faults, func(f cluster.MachineFault) bool { return f.Kind == cluster.FaultVIP })
+		all[i].LacksVIP = slices.ContainsFunc(faults, func(f live.MachineFault) bool { return f.Kind == live.FaultVIP })
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -49,7 +50,7 @@ func (p *access) regain(ctx workflow.Context, book *runbook.Runbook, rec cluster
 func (p *access) isAskedFirst(ctx workflow.Context) bool {
 	a := p.app
 	admins := a.in.Spec.Network.Admins()
-	return a.in.State == nil && plan.ChangesAdmins(a.record.Spec, admins) && admins.Validate() == nil && runbook.Since(ctx, runbook.Release3)
+	return a.in.State == nil && plan.ChangesAdmins(a.record.Spec, admins) && validate.Admins(admins) == nil && runbook.Since(ctx, runbook.Release3)
 }
 
 // regainFirst comes before all that needs a node or the Kubernetes API.

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -218,7 +219,7 @@ func (m *manifests) wouldChange() bool {
 	if m.diff == nil {
 		return false
 	}
-	return slices.ContainsFunc(slices.Concat(m.diff.Changes, m.diff.Bootstrap), func(c cluster.ObjectChange) bool {
-		return c.Change == cluster.ChangeCreated || c.Change == cluster.ChangeChanged
+	return slices.ContainsFunc(slices.Concat(m.diff.Changes, m.diff.Bootstrap), func(c live.ObjectChange) bool {
+		return c.Change == live.ChangeCreated || c.Change == live.ChangeChanged
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -29,7 +30,7 @@ func healthyStatus(s api.GroupStatus) (api.GroupStatus, bool) {
 	harmless := api.GroupStatus{
 		GroupFacts: s.GroupFacts, Target: s.Target, Generation: s.Generation, Members: s.Members, Gone: s.Gone, Requests: s.Requests, Refused: s.Refused,
 		Unknown: s.Unknown, Read: s.Read, ReadLife: s.ReadLife, MonitorLife: s.MonitorLife, Watched: s.Watched,
-		Database: cluster.DatabaseHealth{Address: s.Database.Address, Replica: cluster.ReplicaHealth{Generation: s.Database.Replica.Generation}},
+		Database: live.DatabaseHealth{Address: s.Database.Address, Replica: cluster.ReplicaHealth{Generation: s.Database.Replica.Generation}},
 		Waits:    ifEmpty(s.Waits), Inbox: ifEmpty(s.Inbox), Etcd: ifEmpty(s.Etcd), Holds: ifEmpty(s.Holds),
 	}
 	return out, api.Equal(s, harmless)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -13,8 +14,8 @@ func TestHealthyStatus(t *testing.T) {
 	healthy := func() api.GroupStatus {
 		return api.GroupStatus{
 			GroupFacts: api.GroupFacts{Role: cluster.RoleControlPlane}, Target: 1, Generation: 7, Read: at, ReadLife: time.Hour, MonitorLife: time.Minute,
-			Members: []api.GroupMember{{MemberStatus: api.MemberStatus{ID: "a", Phase: api.MemberReady}}}, Etcd: []cluster.EtcdProblem{},
-			Database: cluster.DatabaseHealth{Address: "db:5432/a"},
+			Members: []api.GroupMember{{MemberStatus: api.MemberStatus{ID: "a", Phase: api.MemberReady}}}, Etcd: []live.EtcdProblem{},
+			Database: live.DatabaseHealth{Address: "db:5432/a"},
 		}
 	}
 	if s, ok := healthyStatus(healthy()); !ok || s.ReadLife != time.Minute || len(s.Members) != 1 || !s.Read.IsZero() {
@@ -30,9 +31,9 @@ func TestHealthyStatus(t *testing.T) {
 		"a pause":          func(s *api.GroupStatus) { s.Paused = &api.PauseStatus{} },
 		"a block":          func(s *api.GroupStatus) { s.Blocked = "refused" },
 		"silence":          func(s *api.GroupStatus) { s.Silent = at },
-		"etcd":             func(s *api.GroupStatus) { s.Etcd = []cluster.EtcdProblem{{}} },
+		"etcd":             func(s *api.GroupStatus) { s.Etcd = []live.EtcdProblem{{}} },
 		"backups":          func(s *api.GroupStatus) { s.Backups = &cluster.StoppedBackups{} },
-		"a held node":      func(s *api.GroupStatus) { s.Holds = []cluster.LeftHold{{}} },
+		"a held node":      func(s *api.GroupStatus) { s.Holds = []live.LeftHold{{}} },
 		"the database":     func(s *api.GroupStatus) { s.Database.NotServing = []string{"a"} },
 	} {
 		s := healthy()

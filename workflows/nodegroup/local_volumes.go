@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -56,7 +57,7 @@ func (r *remover) uncheckedAdvice(m *api.Member) string {
 	if m.PendingVolumeCheck == nil || m.Drain || !m.Reason.IsByHand() {
 		return ""
 	}
-	return "; to delete it without a check for local volumes: " + string(remedy.Losing(r.removalCommand(m), cluster.UnknownVolumes))
+	return "; to delete it without a check for local volumes: " + string(remedy.Losing(r.removalCommand(m), live.UnknownVolumes))
 }
 
 // resetCheck returns the check that a member of a pool has to pass; nil for none.
@@ -69,7 +70,7 @@ func resetCheck(m *api.Member) *activities.VolumeCheck {
 
 // awaitsCheck reports whether a member may not be deleted after this error of its cordon. Silence does not prove that its disk is empty.
 func awaitsCheck(m *api.Member, err error) bool {
-	return hasVolumes(m, err) || m.PendingVolumeCheck != nil && !slices.Contains(m.Lose, cluster.UnknownVolumes)
+	return hasVolumes(m, err) || m.PendingVolumeCheck != nil && !slices.Contains(m.Lose, live.UnknownVolumes)
 }
 
 func hasVolumes(m *api.Member, err error) bool {

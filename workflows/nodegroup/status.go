@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities/watch"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -36,7 +36,7 @@ func (g *group) status() api.GroupStatus {
 }
 
 // faultsOf returns GroupStatus.Faults, without those of nodes that have left since the last read.
-func faultsOf(g *group) (out []cluster.MachineFault) {
+func faultsOf(g *group) (out []live.MachineFault) {
 	for _, f := range g.state.Faults {
 		if g.findMember(func(m *api.Member) bool { return m.ID == f.MachineID && m.Phase == api.MemberReady }) != nil {
 			out = append(out, f)
@@ -46,9 +46,9 @@ func faultsOf(g *group) (out []cluster.MachineFault) {
 }
 
 // databaseOf returns GroupStatus.Database. It is read with the ready nodes, so without them nothing is known.
-func databaseOf(g *group) cluster.DatabaseHealth {
+func databaseOf(g *group) live.DatabaseHealth {
 	if g.state.Database.Address == "" || len(g.readyNodeNames()) == 0 {
-		return cluster.DatabaseHealth{}
+		return live.DatabaseHealth{}
 	}
 	return g.state.Database
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -49,7 +50,7 @@ func ReplaceNode(ctx workflow.Context, in api.ReplaceNodeInput) (api.ReplaceNode
 
 // ReplaceWithin is ReplaceNode for a workflow that holds the lock of the cluster, and has opened its account. The node is in one of
 // the groups with these workflow ids. begun says that a control plane is out of etcd, also after an error.
-func ReplaceWithin(ctx workflow.Context, book *runbook.Runbook, groups []string, node string, lose cluster.LossConsent,
+func ReplaceWithin(ctx workflow.Context, book *runbook.Runbook, groups []string, node string, lose live.LossConsent,
 ) (out api.ReplaceNodeResult, begun bool, err error) {
 	p := &replacement{repair: repair{Runbook: book}, in: api.ReplaceNodeInput{Cluster: book.Ref().Name, Node: node, Lose: lose}}
 	p.record, err = runbook.Call(ctx, &p.Caller, p.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: p.in.Cluster})

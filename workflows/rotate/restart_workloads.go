@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -25,7 +26,7 @@ func (o objects) restartClients(ctx workflow.Context) error {
 
 // restartOrBlock waits for a person when disruption budgets have let no workload restart for a whole deadline. The old secret is still accepted then.
 func (o objects) restartOrBlock(ctx workflow.Context, tier cluster.ClientTier) error {
-	var done []cluster.WorkloadRef
+	var done []live.WorkloadRef
 	return o.RetryWhenResumed(ctx, "restart workloads", func(ctx workflow.Context) error { return o.restartTier(ctx, tier, &done) })
 }
 
@@ -33,7 +34,7 @@ func (o objects) restartOrBlock(ctx workflow.Context, tier cluster.ClientTier) e
 const pauseNotice = 10 * time.Second
 
 // restartTier restarts the workloads of a tier, for as long as that makes progress, and notes them in done.
-func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier, done *[]cluster.WorkloadRef) error {
+func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier, done *[]live.WorkloadRef) error {
 	limit := o.Timing().Joined
 	opts := o.Waiting("restart clients of the Kubernetes API", limit)
 	opts.HeartbeatTimeout = min(opts.HeartbeatTimeout, pauseNotice)

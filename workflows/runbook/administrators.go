@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -139,7 +140,7 @@ func NewAdministrators(ctx workflow.Context, l *Runbook, rec cluster.Record, in 
 	if in == nil || !Since(ctx, Release3) || !plan.ChangesAdmins(rec.Spec, *in) && len(rec.Former.Admins) == 0 {
 		return nil, nil
 	}
-	if err := in.Validate(); err != nil {
+	if err := validate.Admins(*in); err != nil {
 		return nil, Fail(fault.Invalid, "%s", err)
 	}
 	return &Administrators{Book: l, New: *in}, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -35,7 +36,7 @@ type Cluster struct {
 	// Ended are wanted groups whose workflows the record names, although their removal has ended them.
 	Ended []string
 	// Lose names the local volumes that the change may lose.
-	Lose cluster.LossConsent
+	Lose live.LossConsent
 
 	// gone are the ids of machines that are known to be deleted, also if their groups still report them.
 	gone []string

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -31,7 +32,7 @@ type Control struct {
 	// PlanOnly says that the run changes nothing, and Continued that it continues an earlier one.
 	PlanOnly, Continued bool
 	// Replace does the work of ReplaceNode. begun says that a control plane is out of etcd, also after an error.
-	Replace func(ctx workflow.Context, node string, lose cluster.LossConsent) (out api.ReplaceNodeResult, begun bool, err error)
+	Replace func(ctx workflow.Context, node string, lose live.LossConsent) (out api.ReplaceNodeResult, begun bool, err error)
 	// Unreplaced is the node whose replacement a cancellation has stopped.
 	Unreplaced string
 	// NextRun returns the error with which the workflow continues as new, with a state.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -67,7 +68,7 @@ func (c *Control) isInRemovedGroup(node string) bool {
 }
 
 // requestReplacement leaves the work to handleReplacements. A repeated request retries a replacement that is blocked.
-func (c *Control) requestReplacement(node string, lose cluster.LossConsent) string {
+func (c *Control) requestReplacement(node string, lose live.LossConsent) string {
 	if c.replacing() == "" {
 		c.replacements = append(c.replacements[max(0, len(c.replacements)+1-maxReplacements):], api.NodeReplacement{Node: node})
 		c.Book.Progress.Replacing = node

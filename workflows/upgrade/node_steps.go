@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -195,7 +196,7 @@ func (n *nodeSteps) drainOptions() cluster.DrainOptions {
 
 func (n *nodeSteps) reboot(ctx workflow.Context) error {
 	return runbook.DoDisruptive(ctx, n.disruption(), n.Waiting("reboot "+n.name(), n.Timing().Joined), runbook.A.Talos.RebootNode,
-		talosact.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Mode: cluster.RebootDefault})
+		talosact.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Mode: live.RebootDefault})
 }
 
 func (n *nodeSteps) bootOtherSlot(ctx workflow.Context) error {

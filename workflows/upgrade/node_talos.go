@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -122,10 +123,10 @@ func (t talosUpgrade) installAndBoot(ctx workflow.Context) error {
 
 func (t talosUpgrade) pull(ctx workflow.Context) error {
 	return runbook.Do(ctx, &t.Caller, t.Refusable("pull "+t.image, t.Timing().Image), runbook.A.Talos.PullImage,
-		talosact.PullImageInput{NodeWorkInput: t.work(), Image: t.image, Space: cluster.SystemImage})
+		talosact.PullImageInput{NodeWorkInput: t.work(), Image: t.image, Space: live.SystemImage})
 }
 
-func (t talosUpgrade) install(ctx workflow.Context, bootID string) (found cluster.Installation, err error) {
+func (t talosUpgrade) install(ctx workflow.Context, bootID string) (found live.Installation, err error) {
 	err = t.step(ctx, "install "+t.want.Talos, func(ctx workflow.Context) (err error) {
 		t.note = "its installation did not finish cleanly, and may take effect with its next reboot"
 		found, err = runbook.Call(ctx, &t.Caller, t.Waiting("install "+t.image, t.Timing().Image), runbook.A.Talos.InstallTalos,

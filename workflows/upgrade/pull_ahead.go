@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -33,7 +33,7 @@ func (r *rollout) pullAhead(ctx workflow.Context, want wire.PinnedStage, work ap
 		opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 1}
 		workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.A.Talos.PullImage, talosact.PullImageInput{
 			NodeWorkInput: activities.NodeWorkInput{Ref: r.book.Ref(), Target: targets[at]},
-			Image:         want.Pinned.ForNode(n.Group, n.Name).InstallerImage, Space: cluster.SystemImage,
+			Image:         want.Pinned.ForNode(n.Group, n.Name).InstallerImage, Space: live.SystemImage,
 		})
 	}
 }

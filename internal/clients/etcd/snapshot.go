@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 const (
@@ -146,7 +147,7 @@ func unnamed(dir string) (*os.File, error) {
 
 // fill writes a snapshot into a file, checks its checksum and cuts it off.
 func fill(ctx context.Context, file *os.File, write func(io.Writer) error) error {
-	sum := cluster.NewSnapshotChecksum()
+	sum := live.NewSnapshotChecksum()
 	if err := cmp.Or(write(io.MultiWriter(file, sum)), ctx.Err()); err != nil {
 		return err
 	}

@@ -4,14 +4,14 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ichor-project/ichor/internal/clients/kube"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // changeLog collects what an action does to objects, or would do in a dry run.
 type changeLog struct {
 	// dryRun is also set while an action only renders a revision.
 	dryRun  bool
-	changes []cluster.ObjectChange
+	changes []live.ObjectChange
 }
 
 func (l *changeLog) note(obj *unstructured.Unstructured, change, why string) {

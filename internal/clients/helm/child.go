@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // childName is the name under which a program starts itself to run Helm.
@@ -53,7 +54,7 @@ var defaultLimits = limits{Render: 2 * time.Minute, Heap: 512 << 20}
 // reply is a line of a child: the hook that it begins to wait for or, without one, its result.
 type reply struct {
 	Hook    string
-	Changes []cluster.ObjectChange
+	Changes []live.ObjectChange
 	Chart   cluster.RenderedChart
 	Kind    fault.Kind
 	Reason  fault.Reason

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/clients/kube"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // chartAnnotation has the name and the version of the chart from whose folder crds a definition was applied.
@@ -49,17 +49,17 @@ func (inv *inventory) createCRDs(ctx context.Context, c loaded) error {
 	var missing definitions
 	inv.pending = nil
 	for _, crd := range c.crds {
-		live, err := inv.manifests.Find(ctx, crd)
+		current, err := inv.manifests.Find(ctx, crd)
 		if err != nil {
 			return err
 		}
-		if why := inv.owner.keepsCRD(c, live, crd); why != "" {
-			inv.log.note(crd, cluster.ChangeLeft, "not updated: "+why)
+		if why := inv.owner.keepsCRD(c, current, crd); why != "" {
+			inv.log.note(crd, live.ChangeLeft, "not updated: "+why)
 			continue
 		}
 		inv.owner.label(crd)
 		crd.SetAnnotations(labels.Merge(crd.GetAnnotations(), map[string]string{chartAnnotation: c.chart.Name() + " " + c.chart.Metadata.Version}))
-		if live == nil && !inv.log.dryRun {
+		if current == nil && !inv.log.dryRun {
 			missing = append(missing, crd)
 		} else {
 			inv.pending = append(inv.pending, crd)
@@ -78,7 +78,7 @@ func (inv *inventory) tryCRDs(ctx context.Context) (changes bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		changes = changes || change.Change != cluster.ChangeUnchanged
+		changes = changes || change.Change != live.ChangeUnchanged
 	}
 	return changes, nil
 }

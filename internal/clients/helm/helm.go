@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -30,17 +31,17 @@ func Render(ctx context.Context, r cluster.Release) (cluster.RenderedChart, erro
 // InstallRelease installs or upgrades a release, unless it is deployed with the same digest. It calls hook when it begins to wait for one,
 // and returns what it has deleted or left; a dry run returns all changes. Safe to repeat and to run twice at once. Errors: NotYet with what
 // it waits for; Invalid with the way out; those of the Kubernetes API.
-func (h Releases) InstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]cluster.ObjectChange, error) {
+func (h Releases) InstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]live.ObjectChange, error) {
 	return h.call(ctx, actionInstall, r, o, hook)
 }
 
 // UninstallRelease uninstalls a release that Ichor has made, and returns what became of its objects. An absent one is success. Otherwise as
 // InstallRelease.
-func (h Releases) UninstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]cluster.ObjectChange, error) {
+func (h Releases) UninstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]live.ObjectChange, error) {
 	return h.call(ctx, actionUninstall, r, o, hook)
 }
 
-func (h Releases) call(ctx context.Context, action string, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]cluster.ObjectChange, error) {
+func (h Releases) call(ctx context.Context, action string, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]live.ObjectChange, error) {
 	var env []string
 	config, _ := h.API.ToRESTConfig() // never fails
 	if to, err := http.NewRequestWithContext(ctx, http.MethodGet, config.Host, nil); err == nil {
@@ -65,19 +66,19 @@ func (h Releases) ReleaseManifest(_ context.Context, r cluster.Release) ([]byte,
 
 // CompareRelease returns a change of a release if it is missing or not the one of r, and otherwise what applying its objects again
 // would change, except in fields that its hooks have written. It renders nothing and changes nothing.
-func (h Releases) CompareRelease(ctx context.Context, r cluster.Release) ([]cluster.ObjectChange, error) {
+func (h Releases) CompareRelease(ctx context.Context, r cluster.Release) ([]live.ObjectChange, error) {
 	stored, err := readHistory(h.API, r)
 	if err != nil {
 		return nil, err
 	}
-	out, manager := []cluster.ObjectChange{cluster.ReleaseChange(r.Name, r.Namespace, cluster.ChangeUnchanged)}, fieldManager
+	out, manager := []live.ObjectChange{live.ReleaseChange(r.Name, r.Namespace, live.ChangeUnchanged)}, fieldManager
 	switch {
 	case stored.last == nil && r.Earlier.Manifest != nil:
 		manager = kube.FieldManager
 	case stored.last == nil:
-		out[0].Change = cluster.ChangeCreated
+		out[0].Change = live.ChangeCreated
 	case !stored.isCurrent():
-		out[0].Change, out[0].Fields = cluster.ChangeChanged, []string{fmt.Sprintf("its revision %d (%s)", stored.last.Version, stored.last.Info.Status)}
+		out[0].Change, out[0].Fields = live.ChangeChanged, []string{fmt.Sprintf("its revision %d (%s)", stored.last.Version, stored.last.Info.Status)}
 		return out, nil
 	}
 	written, err := hookWritesOf(ctx, h.API, stored.repeated())

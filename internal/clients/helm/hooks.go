@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // hookTracker follows the hooks of a release across attempts: which have run, which still run, and which have failed.
@@ -157,7 +158,7 @@ func (t *hookTracker) noteHooks(r *release.Release, events ...release.HookEvent)
 	for _, e := range events {
 		for _, h := range r.Hooks {
 			if cluster.RunsOnce(h.Kind) && slices.Contains(h.Events, e) {
-				t.log.note(t.inventory.hookObject(h), cluster.ChangeHook, e.String())
+				t.log.note(t.inventory.hookObject(h), live.ChangeHook, e.String())
 			}
 		}
 	}

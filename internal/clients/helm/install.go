@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 const (
@@ -228,7 +229,7 @@ func (s *session) uninstall() error {
 	}
 	why, err := s.inventory.notOurs(s.ctx, objects)
 	if err != nil || why != "" {
-		left := cluster.ReleaseChange(s.Name, s.Namespace, cluster.ChangeLeft)
+		left := live.ReleaseChange(s.Name, s.Namespace, live.ChangeLeft)
 		left.Why = why
 		s.log.changes = append(s.log.changes, left)
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/clients/kube"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // inventory is the objects of a release in the cluster. It decides which of them may be taken over, applied and deleted.
@@ -144,28 +144,28 @@ func (inv *inventory) deletable(ctx context.Context, objects []*unstructured.Uns
 	var out []*unstructured.Unstructured
 	keeps, others := inv.manifests.Keeps(ctx), inv.others()
 	for _, obj := range objects {
-		live, err := inv.manifests.Find(ctx, obj)
+		current, err := inv.manifests.Find(ctx, obj)
 		if err != nil {
 			return nil, err
 		}
-		if live == nil {
+		if current == nil {
 			continue
 		}
-		why, err := whyKept(keeps, live, obj)
+		why, err := whyKept(keeps, current, obj)
 		switch {
 		case err != nil:
 			return nil, err
 		case others[kube.KeyOf(obj)]:
-			if !inv.log.dryRun && kube.AppliedBy(live, kube.FieldManager) { // otherwise it could never be pruned
-				err = inv.manifests.Disown(ctx, live, fieldManager, releaseName, releaseNamespace)
+			if !inv.log.dryRun && kube.AppliedBy(current, kube.FieldManager) { // otherwise it could never be pruned
+				err = inv.manifests.Disown(ctx, current, fieldManager, releaseName, releaseNamespace)
 			}
 		case why != "":
-			inv.log.note(obj, cluster.ChangeLeft, why)
-		case inv.history.last != nil && !inv.owner.isMarked(live):
-			inv.log.note(obj, cluster.ChangeLeft, "it is not marked as an object of this Helm release")
+			inv.log.note(obj, live.ChangeLeft, why)
+		case inv.history.last != nil && !inv.owner.isMarked(current):
+			inv.log.note(obj, live.ChangeLeft, "it is not marked as an object of this Helm release")
 		default:
-			inv.log.note(obj, cluster.ChangeDeleted, "")
-			out = append(out, live)
+			inv.log.note(obj, live.ChangeDeleted, "")
+			out = append(out, current)
 		}
 		if err != nil {
 			return nil, err

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ichor-project/ichor/internal/clients/kube"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // removeOthersThan deletes the objects of a release that are not among some, in the order of Helm's uninstall. These are the ones that a dry
@@ -49,7 +49,7 @@ func uninstallRank(obj *unstructured.Unstructured) int {
 // awaitGone waits for the finalizers of deleted objects, and notes the objects that still have some after a time.
 func (inv *inventory) awaitGone(ctx context.Context, objects []*unstructured.Unstructured, within time.Duration) {
 	for _, obj := range inv.manifests.AwaitGone(ctx, objects, within) {
-		inv.log.note(obj, cluster.ChangeTerminating, kube.WhyTerminating)
+		inv.log.note(obj, live.ChangeTerminating, kube.WhyTerminating)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // planRepetition reports whether the release needs another revision. One that is deployed with the addon's chart and values does if the
@@ -35,7 +36,7 @@ func (s *session) planRepetition() (needed bool, err error) {
 		return true, nil
 	}
 	changes, err := s.inventory.drift(s.ctx, fieldManager, s.written)
-	if fault.Is(err, fault.Invalid) || slices.ContainsFunc(changes, func(c cluster.ObjectChange) bool { return c.Change != cluster.ChangeUnchanged }) {
+	if fault.Is(err, fault.Invalid) || slices.ContainsFunc(changes, func(c live.ObjectChange) bool { return c.Change != live.ChangeUnchanged }) {
 		return true, nil // review judges a refusal
 	}
 	if err != nil {
@@ -102,7 +103,7 @@ func childrenOf(value any) map[string]any {
 }
 
 // drift returns what a manager would change by applying the objects of the release again.
-func (inv *inventory) drift(ctx context.Context, manager string, written hookWrites) (out []cluster.ObjectChange, err error) {
+func (inv *inventory) drift(ctx context.Context, manager string, written hookWrites) (out []live.ObjectChange, err error) {
 	objects, err := inv.installed()
 	if err != nil {
 		return nil, err

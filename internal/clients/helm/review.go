@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // review checks a revision before anything is changed, notes its changes in a dry run, and returns its objects that exist. Errors: Invalid if
@@ -75,7 +76,7 @@ func (inv *inventory) tryObjects(ctx context.Context, objects []*unstructured.Un
 		case fault.Is(err, fault.Unavailable) && (fault.HTTPStatusOf(err) == 0 || !untried && !inv.log.dryRun):
 			return err
 		default: // a policy may wait for what comes before it
-			change.Change, change.Fields, change.Problem = cluster.ChangeChanged, nil, nil
+			change.Change, change.Fields, change.Problem = live.ChangeChanged, nil, nil
 		}
 		if inv.log.dryRun {
 			inv.log.changes = append(inv.log.changes, change)

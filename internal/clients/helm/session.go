@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -66,7 +67,7 @@ func newSession(ctx context.Context, c *child, api *kube.Client, h *history) *se
 }
 
 // run connects to the cluster, and runs the action of a child.
-func (c *child) run(ctx context.Context) ([]cluster.ObjectChange, error) {
+func (c *child) run(ctx context.Context) ([]live.ObjectChange, error) {
 	helmkube.ManagedFieldsManager = fieldManager
 	f := &fence{}
 	api, err := kube.New(secrets.NewValue(c.Kubeconfig), kube.Options{

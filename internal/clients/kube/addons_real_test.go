@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Prune leaves what an install hook has created, although later renderings lack it.
@@ -26,14 +27,14 @@ func hooksOfAddons(t *testing.T, c *kube.Client) {
 		t.Fatal(err)
 	}
 	changes, err := c.Manifests.Prune(t.Context(), [][]byte{key}, nil)
-	if err != nil || len(changes) != 1 || changes[0].Change != cluster.ChangeLeft {
+	if err != nil || len(changes) != 1 || changes[0].Change != live.ChangeLeft {
 		t.Errorf("the Secret of the hook: %+v, %v", changes, err)
 	}
 	if err := c.Manifests.Apply(t.Context(), "key", []byte("{apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {a: b}}")); err != nil {
 		t.Fatal(err)
 	}
 	changes, err = c.Manifests.Prune(t.Context(), [][]byte{key}, nil)
-	if err != nil || len(changes) != 1 || changes[0].Change != cluster.ChangeLeft {
+	if err != nil || len(changes) != 1 || changes[0].Change != live.ChangeLeft {
 		t.Errorf("the same Secret without its annotation: %+v, %v", changes, err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // BootstrapManager is the field manager of bootstrap manifests. It is the one of Talos' nodes and of
@@ -38,7 +38,7 @@ var talosManagers = []string{BootstrapManager, "talosctl"}
 //
 // It is safe to repeat. An object that is refused does not stop the others; the error names all of them:
 // Invalid, Conflict, or NotYet when a kind or a namespace does not exist yet.
-func (m *Manifests) Bootstrap(ctx context.Context, manifest []byte, opts cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
+func (m *Manifests) Bootstrap(ctx context.Context, manifest []byte, opts live.BootstrapOptions) ([]live.ObjectChange, error) {
 	objects, err := Decode("rendered by Talos", manifest)
 	if err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (m *Manifests) Bootstrap(ctx context.Context, manifest []byte, opts cluster
 		return nil, err
 	}
 	slices.SortStableFunc(objects, func(a, b *unstructured.Unstructured) int { return bootstrapRank(a) - bootstrapRank(b) })
-	out := make([]cluster.ObjectChange, 0, len(objects))
+	out := make([]live.ObjectChange, 0, len(objects))
 	var refused []error
 	for _, obj := range objects {
 		useImages(obj.Object, opts.Images)
@@ -98,13 +98,13 @@ func bootstrapRank(obj *unstructured.Unstructured) int {
 }
 
 // bootstrapObject applies one object, or pretends to.
-func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstructured, inventory map[ObjectKey]bool, dry bool) (cluster.ObjectChange, error) {
+func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstructured, inventory map[ObjectKey]bool, dry bool) (live.ObjectChange, error) {
 	out := ChangeOf(obj)
 	op := "apply " + describe(out.Kind, out.Namespace, out.Name)
 	resource, err := m.resource(obj)
 	switch {
 	case dry && meta.IsNoMatchError(err):
-		out.Change, out.Problem = cluster.ChangeCreated, notServed(m.mapper, obj)
+		out.Change, out.Problem = live.ChangeCreated, notServed(m.mapper, obj)
 		return out, nil
 	case err != nil:
 		return out, apiError(op, err)
@@ -113,19 +113,19 @@ func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstr
 		return out, apiError(op, err)
 	}
 	out.Namespace = obj.GetNamespace()
-	live, err := resource.Get(ctx, obj.GetName(), metav1.GetOptions{})
+	current, err := resource.Get(ctx, obj.GetName(), metav1.GetOptions{})
 	owner := ""
 	if err == nil {
-		owner = live.GetAnnotations()[inventoryAnnotation]
+		owner = current.GetAnnotations()[inventoryAnnotation]
 	}
 	switch {
 	case apierrors.IsNotFound(err) && inventory[KeyOf(obj)]:
-		out.Change = cluster.ChangeAbsent
+		out.Change = live.ChangeAbsent
 		return out, nil
 	case err != nil && !apierrors.IsNotFound(err):
 		return out, apiError(op, err)
 	case owner != "" && owner != inventoryName:
-		out.Change = cluster.ChangeForeign
+		out.Change = live.ChangeForeign
 		return out, nil
 	case owner != "" || err != nil && len(inventory) > 0: // it would be taken away, or it is missing
 		obj.SetAnnotations(labels.Merge(obj.GetAnnotations(), labels.Set{inventoryAnnotation: inventoryName}))
@@ -136,21 +136,21 @@ func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstr
 // applyRendered is the end of bootstrapObject, for an object that is Talos' to change.
 func (m *Manifests) applyRendered(
 	ctx context.Context, resource dynamic.ResourceInterface, obj *unstructured.Unstructured, inInventory, dry bool,
-) (cluster.ObjectChange, error) {
+) (live.ObjectChange, error) {
 	out, op := ChangeOf(obj), "apply "+KeyOf(obj).String()
-	live, then, kept, err := resolveConflicts(ctx, resource, obj)
+	current, then, kept, err := resolveConflicts(ctx, resource, obj)
 	switch {
-	case dry && live == nil && apierrors.IsNotFound(err): // its namespace is to be made first
-		out.Change = cluster.ChangeCreated
+	case dry && current == nil && apierrors.IsNotFound(err): // its namespace is to be made first
+		out.Change = live.ChangeCreated
 		return out, nil
 	case err != nil && inInventory: // it would not be created again after a deletion
 		return out, asNotYet(apiError(op, err), op)
 	case err != nil:
 		return out, asNotYet(m.refusal(ctx, op, resource, obj, err), op)
 	}
-	compareObjects(&out, live, then, obj)
+	compareObjects(&out, current, then, obj)
 	out.Kept = kept
-	if dry || out.Change == cluster.ChangeUnchanged {
+	if dry || out.Change == live.ChangeUnchanged {
 		return out, nil
 	}
 	_, err = resource.Apply(ctx, obj.GetName(), obj, metav1.ApplyOptions{FieldManager: BootstrapManager, Force: true})

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Where Talos since 1.13 keeps the list of what it has applied, and how it marks
@@ -68,7 +68,7 @@ func cutLast(s string) (before, after string, found bool) {
 
 // notRendered are the objects that the inventory names, that exist and that are not
 // rendered any more, sorted.
-func (m *Manifests) notRendered(ctx context.Context, inventory map[ObjectKey]bool, rendered []*unstructured.Unstructured) ([]cluster.ObjectChange, error) {
+func (m *Manifests) notRendered(ctx context.Context, inventory map[ObjectKey]bool, rendered []*unstructured.Unstructured) ([]live.ObjectChange, error) {
 	gone := make(map[ObjectKey]bool, len(inventory))
 	for key := range inventory {
 		gone[key] = true
@@ -80,18 +80,18 @@ func (m *Manifests) notRendered(ctx context.Context, inventory map[ObjectKey]boo
 			delete(gone, ObjectKey{key.group, key.kind, metav1.NamespaceDefault, key.name})
 		}
 	}
-	var out []cluster.ObjectChange
+	var out []live.ObjectChange
 	for key := range gone {
-		live, err := m.find(ctx, key)
+		current, err := m.find(ctx, key)
 		if err != nil {
 			return nil, err
 		}
-		if live != nil {
+		if current != nil {
 			out = append(out,
-				cluster.ObjectChange{APIVersion: live.GetAPIVersion(), Kind: key.kind, Namespace: key.namespace, Name: key.name, Change: cluster.ChangeLeft})
+				live.ObjectChange{APIVersion: current.GetAPIVersion(), Kind: key.kind, Namespace: key.namespace, Name: key.name, Change: live.ChangeLeft})
 		}
 	}
-	slices.SortFunc(out, func(a, b cluster.ObjectChange) int {
+	slices.SortFunc(out, func(a, b live.ObjectChange) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
 	return out, nil

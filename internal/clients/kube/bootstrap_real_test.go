@@ -18,7 +18,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 const bootCanary = "s3cr3t-b00t"
@@ -69,7 +69,7 @@ spec:
 }
 
 // lines shows changes, one each, and looks for the canary.
-func lines(t *testing.T, changes []cluster.ObjectChange) []string {
+func lines(t *testing.T, changes []live.ObjectChange) []string {
 	t.Helper()
 	var out []string
 	for _, o := range changes {
@@ -93,7 +93,7 @@ func lines(t *testing.T, changes []cluster.ObjectChange) []string {
 func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	ctx := t.Context()
 	system := clientset.CoreV1().ConfigMaps("kube-system")
-	boot := func(manifest []byte, opts cluster.BootstrapOptions) []string {
+	boot := func(manifest []byte, opts live.BootstrapOptions) []string {
 		t.Helper()
 		changes, err := c.Manifests.Bootstrap(ctx, manifest, opts)
 		if err != nil {
@@ -112,12 +112,12 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 		"ClusterRole system:boot created", "Secret kube-system/boot-token created",
 		"Deployment kube-system/boot-dns created", "DaemonSet kube-system/boot-proxy created",
 	}
-	check("before", boot(render("v1"), cluster.BootstrapOptions{DryRun: true}), created...)
+	check("before", boot(render("v1"), live.BootstrapOptions{DryRun: true}), created...)
 	if _, err := system.Get(ctx, "boot-config", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 		t.Errorf("a dry run made something: %v", err)
 	}
-	check("first", boot(render("v1"), cluster.BootstrapOptions{}), created...)
-	check("again", boot(render("v1"), cluster.BootstrapOptions{}), unchanged(created)...)
+	check("first", boot(render("v1"), live.BootstrapOptions{}), created...)
+	check("again", boot(render("v1"), live.BootstrapOptions{}), unchanged(created)...)
 
 	// The node's own list of what it has applied, as Talos 1.13 keeps it.
 	inventory := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "talos-bootstrap-manifests-inventory"}, Data: map[string]string{}}
@@ -170,11 +170,11 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 		"DaemonSet kube-system/boot-proxy absent",
 		"ConfigMap kube-system/boot-old left",
 	}
-	check("what the next version would do", boot(render("v2", "old"), cluster.BootstrapOptions{DryRun: true}), want...)
-	check("the next version", boot(render("v2", "old"), cluster.BootstrapOptions{}), want...)
+	check("what the next version would do", boot(render("v2", "old"), live.BootstrapOptions{DryRun: true}), want...)
+	check("the next version", boot(render("v2", "old"), live.BootstrapOptions{}), want...)
 	want[3] = "Secret kube-system/boot-token unchanged"
 	want[4] = "Deployment kube-system/boot-dns unchanged" + kept
-	check("the next version again", boot(render("v2", "old"), cluster.BootstrapOptions{}), want...)
+	check("the next version again", boot(render("v2", "old"), live.BootstrapOptions{}), want...)
 
 	dns, err := clientset.AppsV1().Deployments("kube-system").Get(ctx, "boot-dns", metav1.GetOptions{})
 	if err != nil {
@@ -195,7 +195,7 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 
 	// A plan asks with images of the end of an upgrade.
 	got := boot(render("v2", "old"),
-		cluster.BootstrapOptions{DryRun: true, Images: map[string]string{"registry:5000/dns": "registry:5000/dns:v3", "registry.k8s.io/coredns": "no"}})
+		live.BootstrapOptions{DryRun: true, Images: map[string]string{"registry:5000/dns": "registry:5000/dns:v3", "registry.k8s.io/coredns": "no"}})
 	want[4] = "Deployment kube-system/boot-dns changed; spec.template.spec.containers[name=dns].image: registry:5000/dns:v2 -> registry:5000/dns:v3" + kept
 	check("with other images", got, want...)
 
@@ -204,7 +204,7 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 		[]byte("---\napiVersion: apps/v1\nkind: Deployment\nmetadata: {name: boot-dns, namespace: kube-system}\n"+
 			"spec: {selector: {matchLabels: {k8s-app: else}}, template: {metadata: {labels: {k8s-app: else}}, spec: {containers: [{name: dns, image: i}]}}}\n"+
 			"---\napiVersion: late.example.com/v1\nkind: Thing\nmetadata: {name: t}\n"))
-	changes, err := c.Manifests.Bootstrap(ctx, bad, cluster.BootstrapOptions{})
+	changes, err := c.Manifests.Bootstrap(ctx, bad, live.BootstrapOptions{})
 	if fault.KindOf(err) != fault.Invalid || !strings.Contains(err.Error(), "2 of 5 objects") ||
 		!strings.Contains(err.Error(), "Deployment kube-system/boot-dns") ||
 		!strings.Contains(err.Error(), "Thing t") || strings.Contains(err.Error(), bootCanary) {
@@ -216,14 +216,14 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 
 	// No kubelet runs pods here, so a Deployment of five waits for ever and a DaemonSet
 	// has nothing to do.
-	if err := c.Health.RolledOut(ctx, cluster.WorkloadRef{Kind: "Deployment", Namespace: "kube-system", Name: "boot-dns"}); fault.KindOf(err) != fault.NotYet {
+	if err := c.Health.RolledOut(ctx, live.WorkloadRef{Kind: "Deployment", Namespace: "kube-system", Name: "boot-dns"}); fault.KindOf(err) != fault.NotYet {
 		t.Errorf("rolled out: %v", err)
 	}
 	eventually(t, "the DaemonSet is seen", func() error {
-		return c.Health.RolledOut(ctx, cluster.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-flannel"})
+		return c.Health.RolledOut(ctx, live.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-flannel"})
 	}, fault.NotYet)
 	for _, kind := range []string{"Deployment", "DaemonSet", "Job"} {
-		if err := c.Health.RolledOut(ctx, cluster.WorkloadRef{Kind: kind, Namespace: "kube-system", Name: "no-such"}); err != nil {
+		if err := c.Health.RolledOut(ctx, live.WorkloadRef{Kind: kind, Namespace: "kube-system", Name: "no-such"}); err != nil {
 			t.Errorf("%s: %v", kind, err)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -76,7 +76,7 @@ func (dr *Drainer) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error)
 }
 
 // queued reports whether budgets hold some of the pods, and each of them is letting evictions through. One that cannot be read is not.
-func (dr *Drainer) queued(ctx context.Context, left []cluster.RemainingPod) bool {
+func (dr *Drainer) queued(ctx context.Context, left []live.RemainingPod) bool {
 	asked := map[types.NamespacedName]bool{}
 	for _, p := range left {
 		name := types.NamespacedName{Namespace: p.Namespace, Name: p.Budget}
@@ -97,7 +97,7 @@ func (dr *Drainer) queued(ctx context.Context, left []cluster.RemainingPod) bool
 func takesTurns(b *policyv1.PodDisruptionBudget, now time.Time) bool {
 	c := meta.FindStatusCondition(b.Status.Conditions, policyv1.DisruptionAllowedCondition)
 	return c != nil && syncFailure(b) == nil && b.Status.DesiredHealthy < b.Status.ExpectedPods &&
-		now.Sub(c.LastTransitionTime.Time).Abs() < cluster.BudgetTurn
+		now.Sub(c.LastTransitionTime.Time).Abs() < live.BudgetTurn
 }
 
 // exempts reports whether a budget lets a pod be evicted whatever it allows.

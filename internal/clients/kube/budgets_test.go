@@ -17,7 +17,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -230,7 +230,7 @@ func TestQueued(t *testing.T) {
 	}
 	c := holding(fake.NewClientset(
 		closed("moves", time.Minute, policyv1.InsufficientPodsReason, healthy(2, 2, 3, 0)),
-		closed("stands", cluster.BudgetTurn, policyv1.InsufficientPodsReason, healthy(2, 2, 3, 0)),
+		closed("stands", live.BudgetTurn, policyv1.InsufficientPodsReason, healthy(2, 2, 3, 0)),
 		closed("never", 0, policyv1.InsufficientPodsReason, healthy(3, 3, 3, 0)),
 		closed("failed", 0, policyv1.SyncFailedReason, healthy(2, 2, 3, 0)),
 		budget("new", "", "1", healthy(2, 2, 3, 0)),
@@ -239,9 +239,9 @@ func TestQueued(t *testing.T) {
 	for budgets, want := range map[string]bool{
 		"moves": true, "moves,,moves": true, "": false, "moves,stands": false, "never": false, "failed": false, "new": false, "absent": false,
 	} {
-		var left []cluster.RemainingPod
+		var left []live.RemainingPod
 		for name := range strings.SplitSeq(budgets, ",") {
-			left = append(left, cluster.RemainingPod{Namespace: "apps", Budget: name})
+			left = append(left, live.RemainingPod{Namespace: "apps", Budget: name})
 		}
 		if got := c.Drainer.queued(t.Context(), left); got != want {
 			t.Errorf("pods of the budgets %q: queued is %t", budgets, got)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // annotationConfigVersion is set by Talos on its static pods: the version of the
@@ -19,14 +20,14 @@ const annotationConfigVersion = "talos.dev/config-version"
 // StaticPod looks at the mirror pod of a control plane's component, for example
 // "kube-apiserver". A pod that ends is not ready. Error: NotFound when the node has
 // none.
-func (h *Health) StaticPod(ctx context.Context, node, component string) (cluster.StaticPod, error) {
+func (h *Health) StaticPod(ctx context.Context, node, component string) (live.StaticPod, error) {
 	op := "read the " + component + " of node " + node
 	p, err := h.all.CoreV1().Pods(metav1.NamespaceSystem).Get(ctx, component+"-"+node, metav1.GetOptions{})
 	if err != nil {
-		return cluster.StaticPod{}, apiError(op, err)
+		return live.StaticPod{}, apiError(op, err)
 	}
 	if _, mirror := p.Annotations[corev1.MirrorPodAnnotationKey]; !mirror || p.Spec.NodeName != node || len(p.Spec.Containers) == 0 {
-		return cluster.StaticPod{}, fault.New(fault.NotFound, op, "the pod of that name is not a static pod of the node")
+		return live.StaticPod{}, fault.New(fault.NotFound, op, "the pod of that name is not a static pod of the node")
 	}
 	image := p.Spec.Containers[0].Image
 	if i := slices.IndexFunc(p.Spec.Containers, func(s corev1.Container) bool { return s.Name == component }); i >= 0 {
@@ -35,7 +36,7 @@ func (h *Health) StaticPod(ctx context.Context, node, component string) (cluster
 	ready := p.DeletionTimestamp == nil && slices.ContainsFunc(p.Status.Conditions, func(s corev1.PodCondition) bool {
 		return s.Type == corev1.PodReady && s.Status == corev1.ConditionTrue
 	})
-	return cluster.StaticPod{
+	return live.StaticPod{
 		Image: image, Version: cluster.ImageTag(image), Ready: ready,
 		ConfigVersion: p.Annotations[annotationConfigVersion],
 	}, nil

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // mirror makes the mirror pod of a component of node n.
@@ -34,41 +34,41 @@ func TestStaticPod(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		pod  *corev1.Pod
-		want cluster.StaticPod
+		want live.StaticPod
 		kind fault.Kind
 	}{
-		{"ready", mirror("kube-apiserver", image), cluster.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "7", Ready: true}, ""},
+		{"ready", mirror("kube-apiserver", image), live.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "7", Ready: true}, ""},
 		{
 			"by digest", mirror("kube-apiserver", image+"@sha256:ab"),
-			cluster.StaticPod{Image: image + "@sha256:ab", Version: "v1.36.3", ConfigVersion: "7", Ready: true},
+			live.StaticPod{Image: image + "@sha256:ab", Version: "v1.36.3", ConfigVersion: "7", Ready: true},
 			"",
 		},
 		{
 			"a registry with a port and no tag", mirror("kube-apiserver", "r:5000/kube-apiserver"),
-			cluster.StaticPod{Image: "r:5000/kube-apiserver", Version: "", ConfigVersion: "7", Ready: true},
+			live.StaticPod{Image: "r:5000/kube-apiserver", Version: "", ConfigVersion: "7", Ready: true},
 			"",
 		},
 		{"beside another container", mirror("kube-apiserver", image, func(p *corev1.Pod) {
 			p.Spec.Containers = append([]corev1.Container{{Name: "proxy", Image: "proxy:v9"}}, p.Spec.Containers...)
-		}), cluster.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "7", Ready: true}, ""},
+		}), live.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "7", Ready: true}, ""},
 		{
 			"not ready", mirror("kube-apiserver", image, func(p *corev1.Pod) { p.Status.Conditions[0].Status = corev1.ConditionFalse }),
-			cluster.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "7", Ready: false},
+			live.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "7", Ready: false},
 			"",
 		},
 		{
 			"ending", mirror("kube-apiserver", image, ending(drainStart)),
-			cluster.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "7", Ready: false},
+			live.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "7", Ready: false},
 			"",
 		},
 		{
 			"of Talos before it said so", mirror("kube-apiserver", image, func(p *corev1.Pod) { delete(p.Annotations, annotationConfigVersion) }),
-			cluster.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "", Ready: true},
+			live.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "", Ready: true},
 			"",
 		},
-		{"another component", mirror("kube-scheduler", image), cluster.StaticPod{}, fault.NotFound},
-		{"only its name", mirror("kube-apiserver", image, func(p *corev1.Pod) { p.Annotations = nil }), cluster.StaticPod{}, fault.NotFound},
-		{"on another node", mirror("kube-apiserver", image, func(p *corev1.Pod) { p.Spec.NodeName = "m" }), cluster.StaticPod{}, fault.NotFound},
+		{"another component", mirror("kube-scheduler", image), live.StaticPod{}, fault.NotFound},
+		{"only its name", mirror("kube-apiserver", image, func(p *corev1.Pod) { p.Annotations = nil }), live.StaticPod{}, fault.NotFound},
+		{"on another node", mirror("kube-apiserver", image, func(p *corev1.Pod) { p.Spec.NodeName = "m" }), live.StaticPod{}, fault.NotFound},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			got, err := holding(fake.NewClientset(tc.pod)).Health.StaticPod(t.Context(), "n", "kube-apiserver")

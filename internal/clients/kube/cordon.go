@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // TaintDeleting is on a node that Ichor deletes. Unlike the mark of cordoning, no
@@ -27,12 +28,12 @@ const (
 // CordonNode makes a node unschedulable and taints it, so that no new pod gets
 // there, and returns the uid of its object. UncordonNode does not undo that. Safe to repeat. Errors: NotFound; Conflict
 // when the node changed in between, to be repeated.
-func (o *NodeObjects) CordonNode(ctx context.Context, id cluster.NodeID) (uid string, err error) {
+func (o *NodeObjects) CordonNode(ctx context.Context, id live.NodeID) (uid string, err error) {
 	return o.cordon(ctx, id, func(*corev1.Node) string { return "" })
 }
 
 // CordonForRemoval is CordonNode for a deletion that UncordonNode can take back, unless it was final already.
-func (o *NodeObjects) CordonForRemoval(ctx context.Context, id cluster.NodeID) (uid string, err error) {
+func (o *NodeObjects) CordonForRemoval(ctx context.Context, id live.NodeID) (uid string, err error) {
 	return o.cordon(ctx, id, func(n *corev1.Node) string {
 		held, _ := heldBy("", n) // a hold that cannot be read counts as none
 		switch i := slices.IndexFunc(n.Spec.Taints, isDeleting); {
@@ -45,7 +46,7 @@ func (o *NodeObjects) CordonForRemoval(ctx context.Context, id cluster.NodeID) (
 	})
 }
 
-func (o *NodeObjects) cordon(ctx context.Context, id cluster.NodeID, value func(*corev1.Node) string) (uid string, err error) {
+func (o *NodeObjects) cordon(ctx context.Context, id live.NodeID, value func(*corev1.Node) string) (uid string, err error) {
 	op := "cordon node " + id.Name
 	n, err := o.getNode(ctx, op, id)
 	if err != nil {

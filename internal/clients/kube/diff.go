@@ -19,20 +19,20 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // DiffManifests returns the changes that Apply of the same manifest would make, by a dry run of
 // server-side apply. Nothing changes. Objects that are not in the manifest do not occur, since Apply does
 // not change them. Objects whose namespace or kind does not exist yet are ChangeCreated. Errors: Invalid
 // as of Decode, and for the first object that the API refuses. The result then has all objects, and each refused one has a Problem.
-func (m *Manifests) DiffManifests(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectChange, error) {
+func (m *Manifests) DiffManifests(ctx context.Context, name string, manifest []byte) ([]live.ObjectChange, error) {
 	objects, err := Decode(name, manifest)
 	if err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(objects, func(a, b *unstructured.Unstructured) int { return rank(a) - rank(b) })
-	out := make([]cluster.ObjectChange, 0, len(objects))
+	out := make([]live.ObjectChange, 0, len(objects))
 	var refused error
 	for _, obj := range objects {
 		change, err := m.diffObject(ctx, " of manifest "+name, obj, FieldManager)
@@ -45,14 +45,14 @@ func (m *Manifests) DiffManifests(ctx context.Context, name string, manifest []b
 }
 
 // DiffObject is DiffManifests for one object, in the name of a field manager.
-func (m *Manifests) DiffObject(ctx context.Context, obj *unstructured.Unstructured, manager string) (cluster.ObjectChange, error) {
+func (m *Manifests) DiffObject(ctx context.Context, obj *unstructured.Unstructured, manager string) (live.ObjectChange, error) {
 	return m.diffObject(ctx, "", obj, manager)
 }
 
-func (m *Manifests) diffObject(ctx context.Context, of string, obj *unstructured.Unstructured, manager string) (cluster.ObjectChange, error) {
+func (m *Manifests) diffObject(ctx context.Context, of string, obj *unstructured.Unstructured, manager string) (live.ObjectChange, error) {
 	op := "compare " + describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()) + of
 	out := ChangeOf(obj)
-	out.Change = cluster.ChangeCreated
+	out.Change = live.ChangeCreated
 	resource, err := m.resource(obj)
 	if meta.IsNoMatchError(err) {
 		out.Problem = notServed(m.mapper, obj)
@@ -61,18 +61,18 @@ func (m *Manifests) diffObject(ctx context.Context, of string, obj *unstructured
 	if err != nil {
 		return out, apiError(op, err)
 	}
-	live, then, err := dryRunApply(ctx, resource, obj, manager, true)
+	current, then, err := dryRunApply(ctx, resource, obj, manager, true)
 	var removed, kept []string
-	if live != nil {
-		removed, kept = dropEarlierOwners(live.DeepCopy(), obj, manager)
+	if current != nil {
+		removed, kept = dropEarlierOwners(current.DeepCopy(), obj, manager)
 	}
 	err = m.refusal(ctx, op, resource, obj, err)
 	refusal, isRefusal := errors.AsType[*Refusal](err)
 	switch {
 	case err == nil:
 		out.Namespace = then.GetNamespace()
-		compareObjects(&out, live, then, obj)
-	case live == nil && fault.Is(err, fault.NotFound): // its namespace is to be made first
+		compareObjects(&out, current, then, obj)
+	case current == nil && fault.Is(err, fault.NotFound): // its namespace is to be made first
 		return out, nil
 	case isRefusal && !refusal.Immutable && len(removed) > 0: // the dry run still had these fields
 	case fault.Is(err, fault.Invalid):
@@ -82,7 +82,7 @@ func (m *Manifests) diffObject(ctx context.Context, of string, obj *unstructured
 		return out, err
 	}
 	if len(removed) > 0 {
-		out.Change, out.Fields = cluster.ChangeChanged, slices.Compact(slices.Sorted(slices.Values(append(out.Fields, removed...))))
+		out.Change, out.Fields = live.ChangeChanged, slices.Compact(slices.Sorted(slices.Values(append(out.Fields, removed...))))
 	}
 	if manager == FieldManager {
 		out.Kept = kept
@@ -92,21 +92,21 @@ func (m *Manifests) diffObject(ctx context.Context, of string, obj *unstructured
 
 // compareObjects sets the change of an object from its live state, nil when it does not exist, and its
 // state after the apply.
-func compareObjects(out *cluster.ObjectChange, live, then, obj *unstructured.Unstructured) {
-	if live == nil {
-		out.Change = cluster.ChangeCreated
+func compareObjects(out *live.ObjectChange, current, then, obj *unstructured.Unstructured) {
+	if current == nil {
+		out.Change = live.ChangeCreated
 		return
 	}
 	if _, given := obj.Object["status"]; !given { // controllers write it meanwhile
-		delete(live.Object, "status")
+		delete(current.Object, "status")
 		delete(then.Object, "status")
 	}
-	withoutBookkeeping(live)
+	withoutBookkeeping(current)
 	withoutBookkeeping(then)
-	compare("", live.Object, then.Object, obj.GetKind() != "Secret", &out.Fields)
-	out.Change = cluster.ChangeUnchanged
+	compare("", current.Object, then.Object, obj.GetKind() != "Secret", &out.Fields)
+	out.Change = live.ChangeUnchanged
 	if len(out.Fields) > 0 {
-		out.Change = cluster.ChangeChanged
+		out.Change = live.ChangeChanged
 		slices.Sort(out.Fields)
 	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Drainer evicts the pods of nodes, and finds the disruption budgets that would block that.
@@ -43,8 +44,8 @@ const evictionsAtOnce = 8
 // If it is not, such a pod is the error Invalid and none is evicted, and pods count until the kubelet has ended them.
 //
 // Errors: NotFound when there is no such node; Invalid, naming the pods.
-func (dr *Drainer) DrainRound(ctx context.Context, d cluster.Drain) (cluster.DrainState, error) {
-	var out cluster.DrainState
+func (dr *Drainer) DrainRound(ctx context.Context, d live.Drain) (live.DrainState, error) {
+	var out live.DrainState
 	n, all, err := dr.podsOf(ctx, d.Node)
 	if err != nil {
 		return out, err
@@ -58,7 +59,7 @@ func (dr *Drainer) DrainRound(ctx context.Context, d cluster.Drain) (cluster.Dra
 	if err = cmp.Or(err, dr.noteEvicted(ctx, d.ID, n, evicted, all)); err != nil {
 		return out, err
 	}
-	out.Pods = slices.SortedFunc(slices.Values(append(left, protected...)), func(a, b cluster.RemainingPod) int {
+	out.Pods = slices.SortedFunc(slices.Values(append(left, protected...)), func(a, b live.RemainingPod) int {
 		return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
 	})
 	out.Terminating = len(chosen)+len(protected) == 0 && len(out.Pods) > 0 && readiness(n) == corev1.ConditionTrue && dr.endSoon(ending)
@@ -77,7 +78,7 @@ func (dr *Drainer) DrainRound(ctx context.Context, d cluster.Drain) (cluster.Dra
 }
 
 // podsToLeave returns the pods that kubectl's filters decide on, and those that are being deleted and have not ended.
-func (dr *Drainer) podsToLeave(d cluster.Drain, n *corev1.Node, all []corev1.Pod) (running, ending []corev1.Pod) {
+func (dr *Drainer) podsToLeave(d live.Drain, n *corev1.Node, all []corev1.Pod) (running, ending []corev1.Pod) {
 	note := noteOf(d.ID, n)
 	for i := range all {
 		switch p := &all[i]; {
@@ -106,7 +107,7 @@ func (dr *Drainer) endSoon(pods []corev1.Pod) bool {
 }
 
 // podsOf reads a node and its pods. Errors: NotFound when there is no such node.
-func (dr *Drainer) podsOf(ctx context.Context, id cluster.NodeID) (*corev1.Node, []corev1.Pod, error) {
+func (dr *Drainer) podsOf(ctx context.Context, id live.NodeID) (*corev1.Node, []corev1.Pod, error) {
 	op := "drain node " + id.Name
 	n, err := dr.nodes.getNode(ctx, op, id)
 	if err != nil {
@@ -136,13 +137,13 @@ const isEnding = "is terminating"
 
 // evictAll asks for the eviction of each pod once and returns those that are still there. evicted are those whose deletion it
 // has begun, also with an error.
-func (dr *Drainer) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster.DrainOptions) (left []cluster.RemainingPod, evicted []corev1.Pod, err error) {
-	left = make([]cluster.RemainingPod, len(pods))
+func (dr *Drainer) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster.DrainOptions) (left []live.RemainingPod, evicted []corev1.Pod, err error) {
+	left = make([]live.RemainingPod, len(pods))
 	failed := make([]error, len(pods))
 	slots := make(chan struct{}, evictionsAtOnce)
 	var calls sync.WaitGroup
 	for i := range pods {
-		left[i] = cluster.RemainingPod{Namespace: pods[i].Namespace, Name: pods[i].Name}
+		left[i] = live.RemainingPod{Namespace: pods[i].Namespace, Name: pods[i].Name}
 		calls.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
@@ -159,7 +160,7 @@ func (dr *Drainer) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster
 	if errors.Join(failed...) != nil {
 		return nil, evicted, firstFault(failed)
 	}
-	return slices.DeleteFunc(left, func(p cluster.RemainingPod) bool { return p.Why == "" }), evicted, nil
+	return slices.DeleteFunc(left, func(p live.RemainingPod) bool { return p.Why == "" }), evicted, nil
 }
 
 const (

@@ -23,6 +23,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // How a drain ends.
@@ -162,7 +163,7 @@ func likeKubectl(t *testing.T, c *kube.Client, config *rest.Config) {
 				if by == "kubectl" {
 					end = l.byKubectl(tc.settings.Options(), held)
 				} else {
-					d := cluster.Drain{Node: cluster.NodeID{Name: l.name}, ID: "first", Final: by == "deleted", Options: tc.settings.Options()}
+					d := live.Drain{Node: live.NodeID{Name: l.name}, ID: "first", Final: by == "deleted", Options: tc.settings.Options()}
 					end = l.byIchor(c, d, held)
 					l.wantSuccessorsToStay(c, d, tc.returning)
 				}
@@ -206,7 +207,7 @@ func (l *lot) byKubectl(opts cluster.DrainOptions, held func() bool) string {
 	return drained
 }
 
-func (l *lot) byIchor(c *kube.Client, d cluster.Drain, held func() bool) (end string) {
+func (l *lot) byIchor(c *kube.Client, d live.Drain, held func() bool) (end string) {
 	ctx := l.t.Context()
 	if d.Final {
 		eventually(l.t, "cordon", func() error { _, err := c.NodeObjects.CordonNode(ctx, d.Node); return err }, fault.Conflict)
@@ -222,7 +223,7 @@ func (l *lot) byIchor(c *kube.Client, d cluster.Drain, held func() bool) (end st
 			return err
 		case len(left.Pods)+len(left.Volumes) == 0:
 			end = drained
-		case slices.ContainsFunc(left.Pods, func(p cluster.RemainingPod) bool { return !strings.HasPrefix(p.Why, "is terminating") }) && held():
+		case slices.ContainsFunc(left.Pods, func(p live.RemainingPod) bool { return !strings.HasPrefix(p.Why, "is terminating") }) && held():
 			end = waits
 		default:
 			return fault.New(fault.NotYet, "drain", "%+v", left)
@@ -233,7 +234,7 @@ func (l *lot) byIchor(c *kube.Client, d cluster.Drain, held func() bool) (end st
 }
 
 // wantSuccessorsToStay requires that a later attempt of the drain leaves the pods that have come back, and that the next drain does not.
-func (l *lot) wantSuccessorsToStay(c *kube.Client, d cluster.Drain, apps []string) {
+func (l *lot) wantSuccessorsToStay(c *kube.Client, d live.Drain, apps []string) {
 	if len(apps) == 0 {
 		return
 	}

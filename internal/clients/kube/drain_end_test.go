@@ -18,11 +18,12 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // drainOf is a drain of the node n with the default settings.
-func drainOf(final bool) cluster.Drain {
-	return cluster.Drain{Node: cluster.NodeID{Name: "n"}, ID: "first", Final: final, Options: cluster.DrainSettings{}.Options()}
+func drainOf(final bool) live.Drain {
+	return live.Drain{Node: live.NodeID{Name: "n"}, ID: "first", Final: final, Options: cluster.DrainSettings{}.Options()}
 }
 
 // evicting makes an API remove the pods that are evicted, and returns their names.

@@ -16,12 +16,12 @@ import (
 	"k8s.io/kubectl/pkg/drain"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // selectPods lets kubectl's filters choose the pods to evict. Those that the options protect are returned if the machine is
 // deleted next, since a group waits until they are gone. Otherwise they are the error Invalid.
-func (dr *Drainer) selectPods(ctx context.Context, d cluster.Drain, pods []corev1.Pod) (chosen []corev1.Pod, protected []cluster.RemainingPod, err error) {
+func (dr *Drainer) selectPods(ctx context.Context, d live.Drain, pods []corev1.Pod) (chosen []corev1.Pod, protected []live.RemainingPod, err error) {
 	op := "drain node " + d.Node.Name
 	view := &podView{Interface: dr.all, pods: pods, trustsOwners: d.Final}
 	helper := &drain.Helper{
@@ -50,7 +50,7 @@ func (dr *Drainer) selectPods(ctx context.Context, d cluster.Drain, pods []corev
 		if !d.Options.Force && metav1.GetControllerOf(p) == nil {
 			why = "has no controller that would start it again elsewhere; delete it yourself"
 		}
-		protected = append(protected, cluster.RemainingPod{Namespace: p.Namespace, Name: p.Name, Why: why})
+		protected = append(protected, live.RemainingPod{Namespace: p.Namespace, Name: p.Name, Why: why})
 	}
 	return chosen, protected, nil
 }

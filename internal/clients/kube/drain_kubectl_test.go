@@ -18,6 +18,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 func emptyDir(p *corev1.Pod) {
@@ -38,8 +39,8 @@ func tolerating(list ...corev1.Toleration) func(*corev1.Pod) {
 }
 
 // staying is the drain of the node n for maintenance.
-func staying(opts cluster.DrainOptions) cluster.Drain {
-	return cluster.Drain{Node: cluster.NodeID{Name: "n"}, Options: opts}
+func staying(opts cluster.DrainOptions) live.Drain {
+	return live.Drain{Node: live.NodeID{Name: "n"}, Options: opts}
 }
 
 func TestDrainRound(t *testing.T) {

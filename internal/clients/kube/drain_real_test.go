@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // drains empties a node of a real API, where nothing but the API itself judges
@@ -62,7 +63,7 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	}
 
 	for range 2 { // controllers change a new node meanwhile
-		eventually(t, "cordon", func() error { _, err := c.NodeObjects.CordonNode(ctx, cluster.NodeID{Name: node}); return err }, fault.Conflict)
+		eventually(t, "cordon", func() error { _, err := c.NodeObjects.CordonNode(ctx, live.NodeID{Name: node}); return err }, fault.Conflict)
 	}
 	n, err := clientset.CoreV1().Nodes().Get(ctx, node, metav1.GetOptions{})
 	if err != nil {
@@ -76,9 +77,9 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		t.Errorf("after Retire the node is unschedulable %v with taints %v", n.Spec.Unschedulable, taints)
 	}
 
-	remaining := func(want ...string) []cluster.RemainingPod {
+	remaining := func(want ...string) []live.RemainingPod {
 		t.Helper()
-		state, err := c.Drainer.DrainRound(ctx, cluster.Drain{Node: cluster.NodeID{Name: node}, Final: true, Options: cluster.DrainSettings{}.Options()})
+		state, err := c.Drainer.DrainRound(ctx, live.Drain{Node: live.NodeID{Name: node}, Final: true, Options: cluster.DrainSettings{}.Options()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -125,10 +126,10 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	end("guarded")
 	remaining()
 
-	if _, err := c.Drainer.DrainRound(ctx, cluster.Drain{Node: cluster.NodeID{Name: "nowhere"}}); fault.KindOf(err) != fault.NotFound {
+	if _, err := c.Drainer.DrainRound(ctx, live.Drain{Node: live.NodeID{Name: "nowhere"}}); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("draining an absent node: %v", err)
 	}
-	if _, err := c.NodeObjects.CordonNode(ctx, cluster.NodeID{Name: "nowhere"}); fault.KindOf(err) != fault.NotFound {
+	if _, err := c.NodeObjects.CordonNode(ctx, live.NodeID{Name: "nowhere"}); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("cordoning an absent node: %v", err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 var drainStart = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -145,9 +145,9 @@ func TestEvict(t *testing.T) {
 			if fault.KindOf(err) != tc.refused {
 				t.Fatalf("error %v", err)
 			}
-			var want []cluster.RemainingPod
+			var want []live.RemainingPod
 			if tc.why != "" {
-				want = []cluster.RemainingPod{{Namespace: "apps", Name: "p", Why: tc.why, Budget: tc.budget}}
+				want = []live.RemainingPod{{Namespace: "apps", Name: "p", Why: tc.why, Budget: tc.budget}}
 			}
 			if diff := cmp.Diff(want, left); diff != "" && len(want)+len(left) > 0 {
 				t.Errorf("left (-want +got):\n%s", diff)
@@ -177,13 +177,13 @@ func TestEvictNamesPodsInOrder(t *testing.T) {
 	if !slices.Equal(names, []string{"a", "b", "c", "d"}) {
 		t.Errorf("left: %v", names)
 	}
-	if _, err := c.Drainer.DrainRound(t.Context(), cluster.Drain{Node: cluster.NodeID{Name: "gone"}}); fault.KindOf(err) != fault.NotFound {
+	if _, err := c.Drainer.DrainRound(t.Context(), live.Drain{Node: live.NodeID{Name: "gone"}}); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("draining an absent node: %v", err)
 	}
 }
 
 func TestRetireIsRepeatedAfterAConflict(t *testing.T) {
-	n, id := nodeNamed("n", corev1.ConditionTrue), cluster.NodeID{Name: "n"}
+	n, id := nodeNamed("n", corev1.ConditionTrue), live.NodeID{Name: "n"}
 	n.UID = "u1"
 	n.Spec.Unschedulable = true // an autoscaler's own mark is not enough
 	n.Spec.Taints = []corev1.Taint{{Key: "ToBeDeletedByClusterAutoscaler", Value: "1", Effect: corev1.TaintEffectNoSchedule}}

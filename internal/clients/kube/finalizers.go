@@ -12,7 +12,7 @@ import (
 // FinalizersWithin is how long deleted objects may take to go. Their controller may be among them.
 const FinalizersWithin = time.Minute
 
-// WhyTerminating is the reason of an object with cluster.ChangeTerminating.
+// WhyTerminating is the reason of an object with live.ChangeTerminating.
 const WhyTerminating = "it is deleted, and waits for its finalizers"
 
 // AwaitGone waits for the finalizers of deleted objects, and returns the objects that were not seen to be gone after a time.

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // heldClass is an API with one object that Ichor has applied, and that a finalizer holds for some time after its deletion.
@@ -46,9 +46,9 @@ func (h *heldClass) RoundTrip(r *http.Request) (*http.Response, error) {
 // The second call is that of a worker which repeats the step.
 func TestPruneWaitsForFinalizers(t *testing.T) {
 	for holds, want := range map[time.Duration][]string{
-		FinalizersWithin / 2:     {cluster.ChangeDeleted, cluster.ChangeAbsent},
-		FinalizersWithin * 3 / 2: {cluster.ChangeTerminating, cluster.ChangeDeleted},
-		time.Hour:                {cluster.ChangeTerminating, cluster.ChangeTerminating},
+		FinalizersWithin / 2:     {live.ChangeDeleted, live.ChangeAbsent},
+		FinalizersWithin * 3 / 2: {live.ChangeTerminating, live.ChangeDeleted},
+		time.Hour:                {live.ChangeTerminating, live.ChangeTerminating},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			api := &heldClass{holds: holds}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
@@ -155,7 +156,7 @@ func TestNoAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, err := range map[string]error{
-		"ready": c.Ready(context.Background()), "delete": c.NodeObjects.DeleteNode(context.Background(), cluster.NodeID{Name: "n"}),
+		"ready": c.Ready(context.Background()), "delete": c.NodeObjects.DeleteNode(context.Background(), live.NodeID{Name: "n"}),
 		"secret": c.EnsureSecret(context.Background(), "ns", "s", "k", secrets.NewValue([]byte(canary))),
 		"apply":  c.Manifests.Apply(context.Background(), "m", []byte("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\n")),
 	} {
@@ -291,7 +292,7 @@ func TestNodeOf(t *testing.T) {
 		NodeInfo:   corev1.NodeSystemInfo{KubeletVersion: "v1.36.3"},
 		Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionFalse, Reason: "KubeletNotReady", Message: "no CNI"}},
 	}
-	want := cluster.KubeNode{
+	want := live.KubeNode{
 		Name: "a", Reason: "KubeletNotReady: no CNI", ProviderID: "cloudscale://x", Uninitialized: true, Joining: true,
 		Version: "v1.36.3", Cordoned: true, Taints: []cluster.Taint{{Key: uninitializedTaint, Effect: "NoSchedule"}},
 	}

@@ -12,7 +12,7 @@ import (
 	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // ControlPlanes reads and writes the Lease objects that show whether a control plane does its work.
@@ -64,41 +64,41 @@ func (l *ControlPlanes) WatchWrite(ctx context.Context) error {
 }
 
 // Lease reads a Lease. Errors: NotFound.
-func (l *ControlPlanes) Lease(ctx context.Context, name cluster.LeaseName) (cluster.Lease, error) {
+func (l *ControlPlanes) Lease(ctx context.Context, name live.LeaseName) (live.Lease, error) {
 	o, err := l.api.Leases(name.Namespace).Get(ctx, name.Name, metav1.GetOptions{})
 	if err != nil {
-		return cluster.Lease{}, apiError("read Lease "+name.String(), err)
+		return live.Lease{}, apiError("read Lease "+name.String(), err)
 	}
 	return leaseOf(o.Spec), nil
 }
 
 // APIServerLease reads the Lease that the API server of a node renews through itself, every ten seconds. Errors: NotFound.
-func (l *ControlPlanes) APIServerLease(ctx context.Context, node string) (cluster.Lease, error) {
+func (l *ControlPlanes) APIServerLease(ctx context.Context, node string) (live.Lease, error) {
 	op := "read the Lease of the API server on " + node
 	list, err := l.api.Leases(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: "apiserver.kubernetes.io/identity=kube-apiserver"})
 	if err != nil {
-		return cluster.Lease{}, apiError(op, err)
+		return live.Lease{}, apiError(op, err)
 	}
 	for i := range list.Items {
-		if o := &list.Items[i]; cluster.IsHostOf(o.Labels[corev1.LabelHostname], node) {
+		if o := &list.Items[i]; live.IsHostOf(o.Labels[corev1.LabelHostname], node) {
 			return leaseOf(o.Spec), nil
 		}
 	}
-	return cluster.Lease{}, fault.New(fault.NotFound, op, "there is none")
+	return live.Lease{}, fault.New(fault.NotFound, op, "there is none")
 }
 
-// RevokeLease makes a leader step down, unless the Lease has another holder by now. It writes cluster.RevokedHolder in its place.
+// RevokeLease makes a leader step down, unless the Lease has another holder by now. It writes live.RevokedHolder in its place.
 //
 // There are never two leaders, for the reason that a leader which is cut off causes none: it exits at its renew deadline, and the
 // candidates first wait for the whole duration of the Lease, which is longer. An empty holder or a deletion would let them start at once.
-func (l *ControlPlanes) RevokeLease(ctx context.Context, name cluster.LeaseName, holder string) (err error) {
+func (l *ControlPlanes) RevokeLease(ctx context.Context, name live.LeaseName, holder string) (err error) {
 	leases := l.api.Leases(name.Namespace)
 	for range leaseTries {
 		var o *coordinationv1.Lease
 		if o, err = leases.Get(ctx, name.Name, metav1.GetOptions{}); err != nil || leaseOf(o.Spec).Holder != holder {
 			break
 		}
-		o.Spec.HolderIdentity = new(cluster.RevokedHolder)
+		o.Spec.HolderIdentity = new(live.RevokedHolder)
 		if _, err = leases.Update(ctx, o, metav1.UpdateOptions{FieldManager: FieldManager}); !apierrors.IsConflict(err) {
 			break
 		}
@@ -106,8 +106,8 @@ func (l *ControlPlanes) RevokeLease(ctx context.Context, name cluster.LeaseName,
 	return apiError("update Lease "+name.String(), err)
 }
 
-func leaseOf(s coordinationv1.LeaseSpec) cluster.Lease {
-	return cluster.Lease{
+func leaseOf(s coordinationv1.LeaseSpec) live.Lease {
+	return live.Lease{
 		Holder: orZero(s.HolderIdentity), Duration: time.Duration(orZero(s.LeaseDurationSeconds)) * time.Second,
 		Acquired: orZero(s.AcquireTime).Time, Renewed: orZero(s.RenewTime).Time, Transitions: int(orZero(s.LeaseTransitions)), Coordinated: s.Strategy != nil,
 	}

@@ -8,12 +8,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // matches reports whether a Node object with the name belongs to the machine. The provider ID counts more than
 // the uid, since a machine registers again when its Node object was deleted.
-func matches(id cluster.NodeID, n *corev1.Node) bool {
+func matches(id live.NodeID, n *corev1.Node) bool {
 	if n.Spec.ProviderID != "" && len(id.Machines) > 0 {
 		return slices.Contains(id.Machines, n.Spec.ProviderID)
 	}
@@ -22,7 +22,7 @@ func matches(id cluster.NodeID, n *corev1.Node) bool {
 
 // getNode reads the Node object that is meant. Error: NotFound when there is none, or
 // when it is that of another machine.
-func (o *NodeObjects) getNode(ctx context.Context, op string, id cluster.NodeID) (*corev1.Node, error) {
+func (o *NodeObjects) getNode(ctx context.Context, op string, id live.NodeID) (*corev1.Node, error) {
 	n, err := o.core.Nodes().Get(ctx, id.Name, metav1.GetOptions{})
 	if err != nil {
 		return nil, apiError(op, err)
@@ -37,7 +37,7 @@ func (o *NodeObjects) getNode(ctx context.Context, op string, id cluster.NodeID)
 // its place in between stays. Absent is success, and so is one of another machine. The
 // machine has to be gone first: a running kubelet would register again. Error: Conflict
 // when the object was replaced in between, to be repeated.
-func (o *NodeObjects) DeleteNode(ctx context.Context, id cluster.NodeID) error {
+func (o *NodeObjects) DeleteNode(ctx context.Context, id live.NodeID) error {
 	op := "delete node " + id.Name
 	n, err := o.getNode(ctx, op, id)
 	if err == nil {

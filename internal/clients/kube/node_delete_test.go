@@ -10,7 +10,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // A name may be that of another machine by now: its node is neither marked nor emptied
@@ -18,17 +18,17 @@ import (
 func TestNodeOfAnotherMachine(t *testing.T) {
 	for _, tc := range []struct {
 		name, provider string
-		id             cluster.NodeID
+		id             live.NodeID
 		mine           bool
 	}{
-		{name: "known by nothing else", id: cluster.NodeID{}, mine: true},
-		{name: "the object that was seen", id: cluster.NodeID{UID: "u1"}, mine: true},
-		{name: "another object", id: cluster.NodeID{UID: "u0"}},
-		{name: "another object, no provider ID yet", id: cluster.NodeID{UID: "u0", Machines: []string{"aws:///z/i-1"}}},
-		{name: "registered anew", provider: "aws:///z/i-1", id: cluster.NodeID{UID: "u0", Machines: []string{"aws:///z/i-1"}}, mine: true},
-		{name: "by the machine's twin", provider: "aws:///z/i-0", id: cluster.NodeID{Machines: []string{"aws:///z/i-1", "aws:///z/i-0"}}, mine: true},
-		{name: "of another machine", provider: "aws:///z/i-2", id: cluster.NodeID{Machines: []string{"aws:///z/i-1"}}},
-		{name: "of another machine, which took the object over", provider: "aws:///z/i-2", id: cluster.NodeID{UID: "u1", Machines: []string{"aws:///z/i-1"}}},
+		{name: "known by nothing else", id: live.NodeID{}, mine: true},
+		{name: "the object that was seen", id: live.NodeID{UID: "u1"}, mine: true},
+		{name: "another object", id: live.NodeID{UID: "u0"}},
+		{name: "another object, no provider ID yet", id: live.NodeID{UID: "u0", Machines: []string{"aws:///z/i-1"}}},
+		{name: "registered anew", provider: "aws:///z/i-1", id: live.NodeID{UID: "u0", Machines: []string{"aws:///z/i-1"}}, mine: true},
+		{name: "by the machine's twin", provider: "aws:///z/i-0", id: live.NodeID{Machines: []string{"aws:///z/i-1", "aws:///z/i-0"}}, mine: true},
+		{name: "of another machine", provider: "aws:///z/i-2", id: live.NodeID{Machines: []string{"aws:///z/i-1"}}},
+		{name: "of another machine, which took the object over", provider: "aws:///z/i-2", id: live.NodeID{UID: "u1", Machines: []string{"aws:///z/i-1"}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			n := nodeNamed("n", corev1.ConditionTrue)
@@ -47,7 +47,7 @@ func TestNodeOfAnotherMachine(t *testing.T) {
 			if !tc.mine {
 				want = fault.NotFound
 			}
-			drain := cluster.Drain{Node: tc.id, Final: true}
+			drain := live.Drain{Node: tc.id, Final: true}
 			if left, err := c.Drainer.DrainRound(t.Context(), drain); fault.KindOf(err) != want || (len(left.Pods) == 1) != tc.mine {
 				t.Errorf("evict: %v, %v", left, err)
 			}

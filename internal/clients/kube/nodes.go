@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // uninitializedTaint is on a node until the external cloud controller has set
@@ -30,30 +31,30 @@ type NodeObjects struct {
 }
 
 // Nodes lists all nodes, sorted by name.
-func (o *NodeObjects) Nodes(ctx context.Context) ([]cluster.KubeNode, error) {
+func (o *NodeObjects) Nodes(ctx context.Context) ([]live.KubeNode, error) {
 	list, err := o.core.Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, apiError("list nodes", err)
 	}
-	out := make([]cluster.KubeNode, 0, len(list.Items))
+	out := make([]live.KubeNode, 0, len(list.Items))
 	for i := range list.Items {
 		out = append(out, nodeOf(&list.Items[i]))
 	}
-	slices.SortFunc(out, func(a, b cluster.KubeNode) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b live.KubeNode) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
 }
 
 // GetNode reads one node. Error: NotFound.
-func (o *NodeObjects) GetNode(ctx context.Context, name string) (cluster.KubeNode, error) {
+func (o *NodeObjects) GetNode(ctx context.Context, name string) (live.KubeNode, error) {
 	n, err := o.core.Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return cluster.KubeNode{}, apiError("read node "+name, err)
+		return live.KubeNode{}, apiError("read node "+name, err)
 	}
 	return nodeOf(n), nil
 }
 
-func nodeOf(n *corev1.Node) cluster.KubeNode {
-	out := cluster.KubeNode{
+func nodeOf(n *corev1.Node) live.KubeNode {
+	out := live.KubeNode{
 		Name: n.Name, ProviderID: n.Spec.ProviderID, Version: n.Status.NodeInfo.KubeletVersion,
 		Cordoned: n.Spec.Unschedulable, BootID: n.Status.NodeInfo.BootID,
 		Reason: "the kubelet has reported nothing yet", Joining: true,

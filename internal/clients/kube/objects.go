@@ -17,6 +17,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // DefaultNamespace gives an object a namespace, unless it has one or its kind has none. Its version need not be served: an object has the same
@@ -171,8 +172,8 @@ func KeyOf(obj *unstructured.Unstructured) ObjectKey {
 }
 
 // ChangeOf returns a change that only names an object.
-func ChangeOf(obj *unstructured.Unstructured) cluster.ObjectChange {
-	return cluster.ObjectChange{APIVersion: obj.GetAPIVersion(), Kind: obj.GetKind(), Namespace: obj.GetNamespace(), Name: obj.GetName()}
+func ChangeOf(obj *unstructured.Unstructured) live.ObjectChange {
+	return live.ObjectChange{APIVersion: obj.GetAPIVersion(), Kind: obj.GetKind(), Namespace: obj.GetNamespace(), Name: obj.GetName()}
 }
 
 // IsHook reports whether an object is a hook of a Helm chart.

@@ -16,7 +16,7 @@ const volumesPerPage = 500
 // PinnedVolumes returns for each of some nodes the claims of the PersistentVolumes that name it in their node affinity, as
 // NAMESPACE/NAME and sorted. Their data may be on its disk. The key of the affinity does not matter, since each driver has its own;
 // volumes of a cloud name a zone. Generic ephemeral volumes do not count, since they end with their pod. The replicas of Longhorn and
-// Rook are among them, with the names that cluster.LossConsent describes.
+// Rook are among them, with the names that live.LossConsent describes.
 func (o *NodeObjects) PinnedVolumes(ctx context.Context, nodes []string) (map[string][]string, error) {
 	out := map[string][]string{}
 	for opts := (metav1.ListOptions{Limit: volumesPerPage}); ; {

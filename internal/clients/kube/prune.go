@@ -20,6 +20,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Prune deletes the objects of former manifests that the current ones lack, and returns what became of each:
@@ -30,7 +31,7 @@ import (
 // manages stay, and all that hold data: see cluster.IsKeptKind, and the owners of PersistentVolumeClaims. A namespace loses the
 // labels that only Ichor has set, unless a workload stays in it, which may need them. Safe to repeat. Errors: Invalid as of Decode;
 // Unavailable, also while the API does not say whether it serves a kind.
-func (m *Manifests) Prune(ctx context.Context, former, current [][]byte) ([]cluster.ObjectChange, error) {
+func (m *Manifests) Prune(ctx context.Context, former, current [][]byte) ([]live.ObjectChange, error) {
 	m.mapper.Reset() // definitions may have changed since they were read
 	wanted := map[ObjectKey]bool{}
 	for _, body := range current {
@@ -57,7 +58,7 @@ func (m *Manifests) Prune(ctx context.Context, former, current [][]byte) ([]clus
 	slices.Reverse(gone)
 	slices.SortStableFunc(gone, func(a, b *unstructured.Unstructured) int { return pruneRank(a) - pruneRank(b) })
 	keeps := m.Keeps(ctx)
-	var out []cluster.ObjectChange
+	var out []live.ObjectChange
 	var objects []*unstructured.Unstructured
 	for _, obj := range gone {
 		key, resource, err := m.locate(ctx, obj)
@@ -68,7 +69,7 @@ func (m *Manifests) Prune(ctx context.Context, former, current [][]byte) ([]clus
 			continue
 		}
 		wanted[key] = true // several former manifests may have it
-		change := cluster.ObjectChange{APIVersion: obj.GetAPIVersion(), Kind: key.kind, Namespace: key.namespace, Name: key.name}
+		change := live.ObjectChange{APIVersion: obj.GetAPIVersion(), Kind: key.kind, Namespace: key.namespace, Name: key.name}
 		if err := pruneObject(ctx, resource, obj, keeps, &change); err != nil {
 			return out, err
 		}
@@ -78,19 +79,19 @@ func (m *Manifests) Prune(ctx context.Context, former, current [][]byte) ([]clus
 }
 
 // finishPrune corrects the changes of deleted objects that are not gone, and takes back the labels of namespaces. Each object has one change.
-func (m *Manifests) finishPrune(ctx context.Context, objects []*unstructured.Unstructured, changes []cluster.ObjectChange) error {
+func (m *Manifests) finishPrune(ctx context.Context, objects []*unstructured.Unstructured, changes []live.ObjectChange) error {
 	var deleted []*unstructured.Unstructured
 	for i, o := range changes {
-		if o.Change == cluster.ChangeDeleted {
+		if o.Change == live.ChangeDeleted {
 			deleted = append(deleted, objects[i])
 		}
 	}
 	for _, obj := range m.AwaitGone(ctx, deleted, FinalizersWithin) {
 		o := &changes[slices.Index(objects, obj)]
-		o.Change, o.Why = cluster.ChangeTerminating, WhyTerminating
+		o.Change, o.Why = live.ChangeTerminating, WhyTerminating
 	}
 	for _, o := range changes {
-		if o.APIVersion == "v1" && o.Kind == "Namespace" && o.Change == cluster.ChangeLeft {
+		if o.APIVersion == "v1" && o.Kind == "Namespace" && o.Change == live.ChangeLeft {
 			if err := m.TakeLabelsBack(ctx, o.Name, FieldManager); err != nil {
 				return err
 			}
@@ -261,33 +262,33 @@ func (m *Manifests) Keeps(ctx context.Context) KeepReason {
 }
 
 // pruneObject deletes an object, or says why it stays.
-func pruneObject(ctx context.Context, resource dynamic.ResourceInterface, obj *unstructured.Unstructured, keeps KeepReason, out *cluster.ObjectChange) error {
+func pruneObject(ctx context.Context, resource dynamic.ResourceInterface, obj *unstructured.Unstructured, keeps KeepReason, out *live.ObjectChange) error {
 	op := "delete " + out.String()
 	if resource == nil {
-		out.Change = cluster.ChangeAbsent
+		out.Change = live.ChangeAbsent
 		return nil
 	}
 	for range diffAttempts {
-		live, err := resource.Get(ctx, obj.GetName(), metav1.GetOptions{})
+		current, err := resource.Get(ctx, obj.GetName(), metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			out.Change = cluster.ChangeAbsent
+			out.Change = live.ChangeAbsent
 			return nil
 		}
 		if err != nil {
 			return apiError(op, err)
 		}
-		if live.GetDeletionTimestamp() != nil {
-			out.Change = cluster.ChangeDeleted
+		if current.GetDeletionTimestamp() != nil {
+			out.Change = live.ChangeDeleted
 			return nil
 		}
-		out.Change = cluster.ChangeLeft
-		if out.Why, err = keeps(live); err != nil || out.Why != "" {
+		out.Change = live.ChangeLeft
+		if out.Why, err = keeps(current); err != nil || out.Why != "" {
 			return err
 		}
-		if out.Change, out.Why = stays(live, obj); out.Why != "" {
+		if out.Change, out.Why = stays(current, obj); out.Why != "" {
 			return nil
 		}
-		uid, version, dependents := live.GetUID(), live.GetResourceVersion(), metav1.DeletePropagationBackground
+		uid, version, dependents := current.GetUID(), current.GetResourceVersion(), metav1.DeletePropagationBackground
 		err = resource.Delete(ctx, obj.GetName(), metav1.DeleteOptions{
 			Preconditions: &metav1.Preconditions{UID: &uid, ResourceVersion: &version}, PropagationPolicy: &dependents,
 		})
@@ -299,7 +300,7 @@ func pruneObject(ctx context.Context, resource dynamic.ResourceInterface, obj *u
 		case fault.Is(err, fault.NotFound):
 			return nil
 		case fault.Is(err, fault.Invalid): // a webhook or a policy protects it
-			out.Change, out.Why = cluster.ChangeLeft, err.Error()
+			out.Change, out.Why = live.ChangeLeft, err.Error()
 			return nil
 		}
 		return err
@@ -313,18 +314,18 @@ func HasKeepPolicy(obj *unstructured.Unstructured) bool {
 }
 
 // stays returns why an object is not deleted, by its manifest and its managers, with the change to report; the reason is empty when it is.
-func stays(live, obj *unstructured.Unstructured) (change, why string) {
+func stays(current, obj *unstructured.Unstructured) (change, why string) {
 	if HasKeepPolicy(obj) || IsHook(obj) && !cluster.RunsOnce(obj.GetKind()) {
-		return cluster.ChangeLeft, "its Helm chart marks it to be kept; delete it yourself"
+		return live.ChangeLeft, "its Helm chart marks it to be kept; delete it yourself"
 	}
-	if by := managedBy(live, obj); by != "" {
-		return cluster.ChangeForeign, "managed by " + by
+	if by := managedBy(current, obj); by != "" {
+		return live.ChangeForeign, "managed by " + by
 	}
 	// An object that was applied without any field has no manager, either.
-	if !AppliedBy(live, FieldManager) {
-		return cluster.ChangeForeign, "Ichor is not among its field managers"
+	if !AppliedBy(current, FieldManager) {
+		return live.ChangeForeign, "Ichor is not among its field managers"
 	}
-	return cluster.ChangeDeleted, ""
+	return live.ChangeDeleted, ""
 }
 
 // marks are annotations by which clients that do not apply on the server know their objects.

@@ -24,7 +24,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	dev "github.com/ichor-project/ichor/testsuite/devcloud/kube"
@@ -286,7 +286,7 @@ func TestRealAPI(t *testing.T) {
 			t.Errorf("provider ID of an absent node: %v", err)
 		}
 		// The names are used again: the objects are those of other machines by now.
-		for _, id := range []cluster.NodeID{{Name: "a", Machines: []string{"cloudscale://old"}}, {Name: "nameless", UID: "of-the-old-one"}} {
+		for _, id := range []live.NodeID{{Name: "a", Machines: []string{"cloudscale://old"}}, {Name: "nameless", UID: "of-the-old-one"}} {
 			if err := c.NodeObjects.DeleteNode(ctx, id); err != nil {
 				t.Fatal(err)
 			}
@@ -295,7 +295,7 @@ func TestRealAPI(t *testing.T) {
 			}
 		}
 		for range 2 {
-			if err := c.NodeObjects.DeleteNode(ctx, cluster.NodeID{Name: "a", UID: "of-a-former-object", Machines: []string{"cloudscale://a"}}); err != nil {
+			if err := c.NodeObjects.DeleteNode(ctx, live.NodeID{Name: "a", UID: "of-a-former-object", Machines: []string{"cloudscale://a"}}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Refusal is the error for a valid object that the API server refuses as a change of the one in the cluster.
@@ -128,27 +128,27 @@ func removeLeftover(ctx context.Context, resource dynamic.ResourceInterface, obj
 // dryRunProblem describes the refusal of an object's dry run, which is Invalid.
 //
 // Vendor text: policies, by default, and many webhooks deny with the status of an invalid object.
-func dryRunProblem(err error) *cluster.DryRunProblem {
-	out := &cluster.DryRunProblem{Cause: cluster.DeniedByAdmission, Message: fmt.Sprintf("%.1500s", err)}
+func dryRunProblem(err error) *live.DryRunProblem {
+	out := &live.DryRunProblem{Cause: live.DeniedByAdmission, Message: fmt.Sprintf("%.1500s", err)}
 	switch status := fault.HTTPStatusOf(err); {
 	case strings.Contains(out.Message, " denied request: "), strings.Contains(out.Message, " denied the request"):
 	case status == http.StatusUnprocessableEntity:
-		out.Cause = cluster.FailsValidation
+		out.Cause = live.FailsValidation
 	case status == http.StatusInternalServerError:
-		out.Cause = cluster.FailsSchema
+		out.Cause = live.FailsSchema
 	}
 	return out
 }
 
 // notServed describes an object whose version of its kind the API server does not serve.
-func notServed(mapper meta.RESTMapper, obj *unstructured.Unstructured) *cluster.DryRunProblem {
+func notServed(mapper meta.RESTMapper, obj *unstructured.Unstructured) *live.DryRunProblem {
 	kind := obj.GroupVersionKind()
-	out := &cluster.DryRunProblem{
-		Cause: cluster.KindNotDefined, Message: fmt.Sprintf("%s: the cluster does not serve %s in %s; ", KeyOf(obj), kind.Kind, obj.GetAPIVersion()),
+	out := &live.DryRunProblem{
+		Cause: live.KindNotDefined, Message: fmt.Sprintf("%s: the cluster does not serve %s in %s; ", KeyOf(obj), kind.Kind, obj.GetAPIVersion()),
 	}
 	remedy := "add its CustomResourceDefinition, in a manifest or an addon"
 	if scheme.Scheme.IsGroupRegistered(kind.Group) || !strings.Contains(kind.Group, ".") {
-		out.Cause, remedy = cluster.APINotServed, "correct its apiVersion and kind, or remove it"
+		out.Cause, remedy = live.APINotServed, "correct its apiVersion and kind, or remove it"
 	}
 	if other, err := mapper.RESTMapping(kind.GroupKind()); err == nil {
 		remedy = "convert it to " + other.GroupVersionKind.GroupVersion().String()

@@ -17,7 +17,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 func deploymentWith(name, spec, container string) []byte {
@@ -71,8 +71,8 @@ restartPolicy: %s, containers: [{name: c, image: %q, env: [{name: A, value: a}, 
 		if !fault.Is(err, fault.Invalid) || len(changes) != 2 || changes[0].Problem == nil || changes[1].Problem == nil {
 			t.Fatalf("%s: %+v, %v", name, changes, err)
 		}
-		unserved := cluster.DryRunProblem{
-			Cause: cluster.APINotServed, Message: "CronJob old: the cluster does not serve CronJob in batch/v1beta1; convert it to batch/v1",
+		unserved := live.DryRunProblem{
+			Cause: live.APINotServed, Message: "CronJob old: the cluster does not serve CronJob in batch/v1beta1; convert it to batch/v1",
 		}
 		if diff := cmp.Diff(unserved, *changes[1].Problem); diff != "" {
 			t.Error(diff)

@@ -9,13 +9,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // RolledOut returns nil when a Deployment, DaemonSet or StatefulSet is rolled out: all its pods have its last version and
 // are available. Pods of a DaemonSet on nodes that are not Ready are ignored, since they cannot be replaced.
 // For other kinds, and workloads that do not exist, it returns nil. Error: NotYet saying what is missing.
-func (h *Health) RolledOut(ctx context.Context, w cluster.WorkloadRef) error {
+func (h *Health) RolledOut(ctx context.Context, w live.WorkloadRef) error {
 	op := "wait for " + w.String()
 	var missing string
 	var err error

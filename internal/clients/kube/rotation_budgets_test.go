@@ -18,6 +18,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 var rotationBegan = time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
@@ -104,7 +105,7 @@ func TestRestartsObeyBudgets(t *testing.T) {
 				patched += a.(clienttesting.PatchAction).GetName()
 				return true, nil, nil
 			})
-			done := cluster.WorkloadRef{Kind: "Deployment", Namespace: "ceph", Name: tc.done}
+			done := live.WorkloadRef{Kind: "Deployment", Namespace: "ceph", Name: tc.done}
 			out, err := Rotation{all: client}.RestartClients(t.Context(), rotationBegan, cluster.TierOthers, done)
 			if diff := cmp.Diff(tc.patched, patched); diff != "" {
 				t.Errorf("restarted (-want +got):\n%s", diff)

@@ -11,12 +11,13 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // EvictOldPods evicts pods of a DaemonSet that are from before its restart for a time, so that up to a quarter is being replaced: its controller
 // often takes one node at a time. Disruption budgets hold. It returns how many old pods are left to evict, which is none where the controller is as
 // fast, or where the pods are replaced by hand.
-func (r Rotation) EvictOldPods(ctx context.Context, w cluster.WorkloadRef, at time.Time) (int, error) {
+func (r Rotation) EvictOldPods(ctx context.Context, w live.WorkloadRef, at time.Time) (int, error) {
 	op := "replace the pods of " + w.String()
 	d, err := r.all.AppsV1().DaemonSets(w.Namespace).Get(ctx, w.Name, metav1.GetOptions{})
 	if err := apiError(op, err); fault.Is(err, fault.NotFound) {

@@ -15,6 +15,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 func TestClientTiers(t *testing.T) {
@@ -30,7 +31,7 @@ func TestClientTiers(t *testing.T) {
 		{"Deployment", "kube-system", "system-cluster-critical", "cilium-operator", true, cluster.TierOthers},
 		{"Deployment", "kube-system", "system-cluster-critical", "kube-dns", false, cluster.TierDNS},
 	} {
-		w := restartable{ref: cluster.WorkloadRef{Kind: tc.kind, Namespace: tc.namespace}, pods: corev1.PodTemplateSpec{
+		w := restartable{ref: live.WorkloadRef{Kind: tc.kind, Namespace: tc.namespace}, pods: corev1.PodTemplateSpec{
 			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"k8s-app": tc.label}},
 			Spec:       corev1.PodSpec{HostNetwork: tc.host, PriorityClassName: tc.priority},
 		}}
@@ -93,7 +94,7 @@ func TestEvictOldPods(t *testing.T) {
 			return true, nil, nil
 		})
 		r := Rotation{all: all}
-		left, err := r.EvictOldPods(t.Context(), cluster.WorkloadRef{Kind: "DaemonSet", Namespace: d.Namespace, Name: d.Name}, at)
+		left, err := r.EvictOldPods(t.Context(), live.WorkloadRef{Kind: "DaemonSet", Namespace: d.Namespace, Name: d.Name}, at)
 		if diff := cmp.Diff(tc.evicted, evicted); diff != "" || err != nil || left != tc.left {
 			t.Errorf("%s: %d left, %v\n%s", name, left, err, diff)
 		}

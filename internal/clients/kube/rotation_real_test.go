@@ -25,6 +25,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 )
@@ -274,12 +275,12 @@ func restartsClients(t *testing.T, r kube.Rotation, objects kubernetes.Interface
 	if err != nil {
 		t.Fatal(err)
 	}
-	at, want := time.Now(), cluster.WorkloadRef{Kind: "Deployment", Namespace: "default", Name: "operator"}
-	dns := cluster.WorkloadRef{Kind: "Deployment", Namespace: "default", Name: "dns"}
+	at, want := time.Now(), live.WorkloadRef{Kind: "Deployment", Namespace: "default", Name: "operator"}
+	dns := live.WorkloadRef{Kind: "Deployment", Namespace: "default", Name: "dns"}
 	var versions []string
 	for range 2 {
 		if out, err := r.RestartClients(ctx, at, ""); err != nil || !slices.Contains(out, want) || !slices.Contains(out, dns) ||
-			slices.ContainsFunc(out, func(w cluster.WorkloadRef) bool { return w.Name == "shop" }) {
+			slices.ContainsFunc(out, func(w live.WorkloadRef) bool { return w.Name == "shop" }) {
 			t.Errorf("%v, %v", out, err)
 		}
 		d, err := objects.AppsV1().Deployments(metav1.NamespaceDefault).Get(ctx, "operator", metav1.GetOptions{})

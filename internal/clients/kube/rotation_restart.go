@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // restartedAt is the annotation with which kubectl restarts the pods of a workload.
@@ -27,7 +28,7 @@ func stampOf(at time.Time) string { return at.UTC().Format(time.RFC3339) }
 // the ones whose service account has permissions of its own. Programs often read the authority that they trust only when they start.
 // Workloads that were restarted for the same time are not restarted again, nor are those of done, whose owner may have taken the restart back.
 // With a tier, it takes only the workloads of that. Error: NotYet, beside those that are restarted, while disruption budgets hold others back.
-func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier, done ...cluster.WorkloadRef) ([]cluster.WorkloadRef, error) {
+func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier, done ...live.WorkloadRef) ([]live.WorkloadRef, error) {
 	const op = "restart clients of the Kubernetes API"
 	may, err := r.accountsWithPermissions(ctx)
 	if err != nil {
@@ -44,9 +45,9 @@ func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster
 	if err != nil {
 		return nil, err
 	}
-	var out []cluster.WorkloadRef
+	var out []live.WorkloadRef
 	var held []string
-	var first cluster.WorkloadRef
+	var first live.WorkloadRef
 	for _, w := range turns.workloads {
 		if !may(w.ref.Namespace, w.pods.Spec.ServiceAccountName) || tier != "" && tier != w.tier() {
 			continue
@@ -74,7 +75,7 @@ func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster
 
 // restartable is a Deployment, DaemonSet or StatefulSet.
 type restartable struct {
-	ref      cluster.WorkloadRef
+	ref      live.WorkloadRef
 	selector *metav1.LabelSelector
 	pods     corev1.PodTemplateSpec
 	rollout
@@ -106,7 +107,7 @@ func (r Rotation) workloads(ctx context.Context, namespace string) ([]*restartab
 	apps, opts := r.all.AppsV1(), metav1.PatchOptions{FieldManager: FieldManager}
 	var out []*restartable
 	add := func(kind string, m metav1.ObjectMeta, of *metav1.LabelSelector, pods corev1.PodTemplateSpec, how rollout, patch patchFunc) {
-		out = append(out, &restartable{cluster.WorkloadRef{Kind: kind, Namespace: m.Namespace, Name: m.Name}, of, pods, how, patch})
+		out = append(out, &restartable{live.WorkloadRef{Kind: kind, Namespace: m.Namespace, Name: m.Name}, of, pods, how, patch})
 	}
 	deployments, err := apps.Deployments(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {

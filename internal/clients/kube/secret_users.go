@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -20,7 +20,7 @@ const replacedAt = "ichor.dev/credentials-replaced"
 
 // EnsureCredentials is EnsureSecret for a key that pods read when they start. If it replaces a value, the workloads that name the Secret
 // roll out again, once, by their own strategy. It returns these workloads, also if nothing has changed.
-func (c *Client) EnsureCredentials(ctx context.Context, namespace, name, key string, value secrets.Value) ([]cluster.WorkloadRef, error) {
+func (c *Client) EnsureCredentials(ctx context.Context, namespace, name, key string, value secrets.Value) ([]live.WorkloadRef, error) {
 	op := "ensure key " + key + " of " + describe("Secret", namespace, name)
 	api, opts := c.all.CoreV1().Secrets(namespace), metav1.UpdateOptions{FieldManager: FieldManager}
 	s, err := api.Get(ctx, name, metav1.GetOptions{})
@@ -54,7 +54,7 @@ func retriedConflict(err error) error {
 }
 
 // rollOutUsers copies the annotation of a Secret, if it has one, to the workloads that name it, and returns these.
-func (c *Client) rollOutUsers(ctx context.Context, s *corev1.Secret) (users []cluster.WorkloadRef, _ error) {
+func (c *Client) rollOutUsers(ctx context.Context, s *corev1.Secret) (users []live.WorkloadRef, _ error) {
 	stamp := s.Annotations[replacedAt]
 	body, err := json.Marshal(map[string]any{"spec": map[string]any{"template": map[string]any{
 		"metadata": map[string]any{"annotations": map[string]string{replacedAt: stamp}},

@@ -11,13 +11,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // SystemPods returns the static pods of a node, and its pods of DaemonSets that are in kube-system or have one of
 // Kubernetes' own priority classes. A DaemonSet without a pod on the node has an entry, too, while it lacks a pod on
 // any node: a node's shutdown ends its pods, and their controller replaces them.
-func (h *Health) SystemPods(ctx context.Context, node string) ([]cluster.SystemPod, error) {
+func (h *Health) SystemPods(ctx context.Context, node string) ([]live.SystemPod, error) {
 	op := "list the system pods of node " + node
 	onNode := metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()}
 	pods, err := h.all.CoreV1().Pods(metav1.NamespaceAll).List(ctx, onNode)
@@ -28,7 +28,7 @@ func (h *Health) SystemPods(ctx context.Context, node string) ([]cluster.SystemP
 	if err != nil {
 		return nil, apiError(op, err)
 	}
-	var out []cluster.SystemPod
+	var out []live.SystemPod
 	for i := range pods.Items {
 		if p := &pods.Items[i]; p.Namespace == metav1.NamespaceSystem && p.Annotations[corev1.MirrorPodAnnotationKey] != "" {
 			pod := systemPod(strings.TrimSuffix(p.Name, "-"+node), p)
@@ -48,14 +48,14 @@ func (h *Health) SystemPods(ctx context.Context, node string) ([]cluster.SystemP
 			}
 		}
 		if len(out) == before && (d.Status.ObservedGeneration < d.Generation || d.Status.CurrentNumberScheduled < d.Status.DesiredNumberScheduled) {
-			out = append(out, cluster.SystemPod{Of: of, Lacks: "has no pod here, and has not scheduled all of its pods"})
+			out = append(out, live.SystemPod{Of: of, Lacks: "has no pod here, and has not scheduled all of its pods"})
 		}
 	}
 	return out, nil
 }
 
-func systemPod(of string, p *corev1.Pod) cluster.SystemPod {
-	out := cluster.SystemPod{Of: of, Annotations: p.Annotations}
+func systemPod(of string, p *corev1.Pod) live.SystemPod {
+	out := live.SystemPod{Of: of, Annotations: p.Annotations}
 	why := p.Status.Reason
 	for _, c := range p.Status.ContainerStatuses {
 		if c.State.Waiting != nil {

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 func TestSystemPods(t *testing.T) {
@@ -50,13 +50,13 @@ func TestSystemPods(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []cluster.SystemPod{
+	want := []live.SystemPod{
 		{Of: "kube-scheduler", Static: true, Started: first},
 		{Of: "DaemonSet calico/cni", Lacks: "is not ready (CrashLoopBackOff)"},
 		{Of: "DaemonSet kube-system/proxy", Started: first},
 		{Of: "DaemonSet kube-system/replaced", Lacks: "has no pod here, and has not scheduled all of its pods"},
 	}
-	if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(cluster.SystemPod{}, "Annotations")); diff != "" {
+	if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(live.SystemPod{}, "Annotations")); diff != "" {
 		t.Error(diff)
 	}
 }

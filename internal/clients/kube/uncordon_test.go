@@ -7,10 +7,11 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 func TestOnlyARemovalIsTakenBack(t *testing.T) {
-	id := cluster.NodeID{Name: "n"}
+	id := live.NodeID{Name: "n"}
 	remove := func(c *Client) error { _, err := c.NodeObjects.CordonForRemoval(t.Context(), id); return err }
 	scaleDown := func(c *Client) error { _, err := c.NodeObjects.CordonNode(t.Context(), id); return err }
 	hold := func(c *Client) error { return c.NodeObjects.HoldNode(t.Context(), "n", "upgrade", true) }

@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -224,7 +225,7 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		return err
 	}, fault.NotYet)
 
-	d := cluster.Drain{Node: cluster.NodeID{Name: "rounds-1"}, Options: cluster.DrainOptions{GraceSeconds: -1}}
+	d := live.Drain{Node: live.NodeID{Name: "rounds-1"}, Options: cluster.DrainOptions{GraceSeconds: -1}}
 	if left, err := c.Drainer.DrainRound(ctx, d); fault.KindOf(err) != fault.Invalid || strings.Count(err.Error(), "rounds/web-") != 2 {
 		t.Errorf("local data: %v, %v", left, err)
 	}
@@ -266,7 +267,7 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	if err := c.NodeObjects.HoldNode(ctx, "rounds-1", "upgrade-3", true); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "retire", func() error { _, err := c.NodeObjects.CordonNode(ctx, cluster.NodeID{Name: "rounds-1"}); return err }, fault.Conflict)
+	eventually(t, "retire", func() error { _, err := c.NodeObjects.CordonNode(ctx, live.NodeID{Name: "rounds-1"}); return err }, fault.Conflict)
 	if err := c.NodeObjects.ReleaseNode(ctx, "rounds-1", "upgrade-3"); err != nil {
 		t.Fatal(err)
 	}
@@ -291,7 +292,7 @@ func asks(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := cluster.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "3"}
+	want := live.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "3"}
 	if got, err := c.Health.StaticPod(ctx, "asked-1", "kube-scheduler"); err != nil || got != want {
 		t.Errorf("static pod %+v, %v", got, err)
 	}

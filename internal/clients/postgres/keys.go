@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -31,7 +32,7 @@ func Read(ctx context.Context, db secrets.Database, ref cluster.Ref, visit func(
 		// A table that a restore empties later would look empty to a snapshot from before. So the lock comes first.
 		if _, err := tx.Exec(ctx, `LOCK TABLE kine IN ACCESS SHARE MODE; `+unhurried); err != nil {
 			if answer, ok := errors.AsType[*pgconn.PgError](err); ok && answer.Code == undefinedTable {
-				return plan.RefuseDatabase(cluster.DatabaseState{Address: db.Address()}, ref, plan.HoldsCluster)
+				return plan.RefuseDatabase(live.DatabaseState{Address: db.Address()}, ref, plan.HoldsCluster)
 			}
 			return err
 		}

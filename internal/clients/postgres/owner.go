@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -36,7 +37,7 @@ const ownerLock = `SELECT pg_advisory_xact_lock(x'6963686f72'::bigint)`
 var writing = pgx.TxOptions{IsoLevel: pgx.ReadCommitted}
 
 // Inspect reads what a database has, and changes nothing.
-func Inspect(ctx context.Context, db secrets.Database) (out cluster.DatabaseState, err error) {
+func Inspect(ctx context.Context, db secrets.Database) (out live.DatabaseState, err error) {
 	err = inTransaction(ctx, db, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		out, err = inspect(ctx, db, tx)
 		return err
@@ -44,8 +45,8 @@ func Inspect(ctx context.Context, db secrets.Database) (out cluster.DatabaseStat
 	return out, err
 }
 
-func inspect(ctx context.Context, db secrets.Database, tx pgx.Tx) (cluster.DatabaseState, error) {
-	out := cluster.DatabaseState{Address: db.Address()}
+func inspect(ctx context.Context, db secrets.Database, tx pgx.Tx) (live.DatabaseState, error) {
+	out := live.DatabaseState{Address: db.Address()}
 	var named, filled bool
 	err := tx.QueryRow(ctx, `
 		SELECT coalesce(bool_or(relname = 'ichor_cluster'), false), coalesce(bool_or(relname = 'kine'), false),

@@ -5,7 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // asyncCommit is true if a session that sets nothing, as those of older images of ichor-kine, confirms a commit too early.
@@ -23,10 +23,10 @@ const asyncStandby = `current_setting('synchronous_standby_names') = '' AND EXIS
 	SELECT FROM pg_stat_replication AS sender JOIN pg_stat_activity USING (pid)
 	WHERE datid IS NULL AND sender.application_name !~ '^(pg_basebackup|pg_receivewal|barman_)')`
 
-func risks(ctx context.Context, tx pgx.Tx) (out []cluster.DatabaseRisk, err error) {
+func risks(ctx context.Context, tx pgx.Tx) (out []live.DatabaseRisk, err error) {
 	var has [3]bool
 	err = tx.QueryRow(ctx, `SELECT `+asyncCommit+`, `+asyncStandby+`, NOT current_setting('fsync')::boolean`).Scan(&has[0], &has[1], &has[2])
-	for i, risk := range []cluster.DatabaseRisk{cluster.RiskAsyncCommit, cluster.RiskAsyncStandby, cluster.RiskNoFsync} {
+	for i, risk := range []live.DatabaseRisk{live.RiskAsyncCommit, live.RiskAsyncStandby, live.RiskNoFsync} {
 		if has[i] {
 			out = append(out, risk)
 		}

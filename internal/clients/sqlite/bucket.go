@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/replica"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -52,7 +53,7 @@ func (r Replica) Probe(ctx context.Context) error {
 }
 
 // Risks returns those of the bucket for a generation, or for a cluster that has none yet with 0. It leaves nothing behind.
-func (r Replica) Risks(ctx context.Context, number int) (out []cluster.DatabaseRisk, err error) {
+func (r Replica) Risks(ctx context.Context, number int) (out []live.DatabaseRisk, err error) {
 	err = r.bucket.Delete(ctx, "probe") // always the same: with versioning, each deletion leaves a marker, and only the last of a name stays
 	refuses := fault.Is(err, fault.Invalid)
 	if err != nil && !refuses {
@@ -70,10 +71,10 @@ func (r Replica) Risks(ctx context.Context, number int) (out []cluster.DatabaseR
 		expires, err = r.bucket.Sub(r.clusterUID).HasExpiryRule(ctx)
 	}
 	if expires {
-		out = append(out, cluster.RiskExpiry)
+		out = append(out, live.RiskExpiry)
 	}
 	if refuses || pileUp {
-		out = append(out, cluster.RiskNoDeletions)
+		out = append(out, live.RiskNoDeletions)
 	}
 	return out, err
 }

@@ -12,14 +12,14 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Boot reads which boot a node is in, since when, and which static pods it has to run. Errors: NotYet while it
 // has not loaded its config or rendered these pods.
-func (n *system) Boot(ctx context.Context) (cluster.NodeBoot, error) {
+func (n *system) Boot(ctx context.Context) (live.NodeBoot, error) {
 	const op = "read the current boot"
-	var out cluster.NodeBoot
+	var out live.NodeBoot
 	res, err := call(ctx, n, op, repeatable, readTimeout, func(ctx context.Context) (*config.MachineConfig, error) {
 		return getResource[*config.MachineConfig](ctx, n, config.ActiveID)
 	})

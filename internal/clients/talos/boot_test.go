@@ -7,14 +7,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 func TestBoot(t *testing.T) {
 	for _, version := range []string{"v1.12.8", "v1.13.5", "v1.14.0"} {
 		t.Run(version, func(t *testing.T) {
 			m := newMachines(t, version, 1)
-			var boot cluster.NodeBoot
+			var boot live.NodeBoot
 			await(t, "read the boot", func(ctx context.Context) (bool, string, error) {
 				err := m.on(0, func(n *talos.Node) (err error) { boot, err = n.Boot(ctx); return err })
 				return err == nil, "", err

@@ -11,7 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // defaultEntryFile is the EFI variable in which the installer names the system that sd-boot starts next.
@@ -25,19 +25,19 @@ var ukiName = regexp.MustCompile(`(?i)^talos-(v[^~]+)(~[0-9]+)?\.efi$`)
 // installation finds out whether a node has installed a system in this boot. Talos' API does not say that, but it
 // shows sd-boot's default. Where that does not decide (GRUB, or the same version under another name), each write
 // to the partitions of the boot loader counts as an installation.
-func (n *system) installation(ctx context.Context) (cluster.Installation, error) {
+func (n *system) installation(ctx context.Context) (live.Installation, error) {
 	booted, next, err := n.bootEntries(ctx)
 	if err != nil || booted != "" && strings.EqualFold(booted, next) {
-		return cluster.Installation{}, err
+		return live.Installation{}, err
 	}
 	if name := ukiName.FindStringSubmatch(next); name != nil {
 		// The booted entry cannot replace this: after kexec it is that of an earlier boot, unless the kernel has efibc.
 		if runs, err := n.Version(ctx); err != nil || runs != name[1] {
-			return cluster.Installation{Earlier: true, Version: name[1]}, err
+			return live.Installation{Earlier: true, Version: name[1]}, err
 		}
 	}
 	written, err := n.bootPartitionWritten(ctx)
-	return cluster.Installation{Earlier: written}, err
+	return live.Installation{Earlier: written}, err
 }
 
 // bootEntries returns the entry that sd-boot has started and the one that it starts next; nothing with GRUB.

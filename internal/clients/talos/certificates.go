@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -44,13 +45,13 @@ const (
 // Authorities returns the certificate authorities of a bundle: Talos', that of
 // Kubernetes, of etcd and of aggregated APIs. Error: Internal, without content,
 // when the bundle cannot be read.
-func Authorities(bundle secrets.Value) ([]cluster.Certificate, error) {
+func Authorities(bundle secrets.Value) ([]live.Certificate, error) {
 	const op = "read the PKI bundle"
 	b, err := pki.LoadBundle(bundle, time.Time{})
 	if err != nil {
 		return nil, err
 	}
-	var out []cluster.Certificate
+	var out []live.Certificate
 	for _, a := range []struct {
 		name   string
 		secret cluster.SecretName
@@ -75,12 +76,12 @@ func Authorities(bundle secrets.Value) ([]cluster.Certificate, error) {
 	return out, nil
 }
 
-func certificate(name string, cert *stdx509.Certificate) cluster.Certificate {
-	return cluster.Certificate{Name: name, NotBefore: cert.NotBefore, NotAfter: cert.NotAfter}
+func certificate(name string, cert *stdx509.Certificate) live.Certificate {
+	return live.Certificate{Name: name, NotBefore: cert.NotBefore, NotAfter: cert.NotAfter}
 }
 
 // withRenewal is certificate for one that is replaced after hundredths of its life.
-func withRenewal(name string, cert *stdx509.Certificate, hundredths int64) cluster.Certificate {
+func withRenewal(name string, cert *stdx509.Certificate, hundredths int64) live.Certificate {
 	out := certificate(name, cert)
 	out.RenewedBy = cert.NotBefore.Add(time.Duration(int64(cert.NotAfter.Sub(cert.NotBefore)) / 100 * hundredths))
 	return out
@@ -89,8 +90,8 @@ func withRenewal(name string, cert *stdx509.Certificate, hundredths int64) clust
 // Inspect looks at a node once. Errors as of Machines.Facts; NotYet in maintenance
 // mode. A certificate of the machine API that has expired already keeps it from
 // being reached at all, which is Unauthorized.
-func Inspect(ctx context.Context, bundle secrets.Value, address string) (cluster.Inspection, error) {
-	out := cluster.Inspection{FreeBytes: -1}
+func Inspect(ctx context.Context, bundle secrets.Value, address string) (live.Inspection, error) {
+	out := live.Inspection{FreeBytes: -1}
 	n, err := Dial(ctx, bundle, address)
 	if err != nil {
 		return out, err
@@ -103,8 +104,8 @@ func Inspect(ctx context.Context, bundle secrets.Value, address string) (cluster
 	return out, closeAfter(n, err)
 }
 
-func (n *system) certificates(ctx context.Context) ([]cluster.Certificate, error) {
-	out := []cluster.Certificate{withRenewal(MachineAPICertificate, n.cert, machineAPILife)}
+func (n *system) certificates(ctx context.Context) ([]live.Certificate, error) {
+	out := []live.Certificate{withRenewal(MachineAPICertificate, n.cert, machineAPILife)}
 	cert, err := n.kubeletCertificate(ctx)
 	if cert != nil {
 		out = append(out, withRenewal(KubeletCertificate, cert, kubeletLife))

@@ -16,7 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -51,7 +51,7 @@ type system struct {
 
 // Dial connects to a node that has a config and checks that it belongs to the
 // cluster of the PKI bundle. The address is an IP address or host name that the node's
-// certificate names; the port (default 50000) may follow. With a cluster.Relay in the context, it is the node's private address.
+// certificate names; the port (default 50000) may follow. With a live.Relay in the context, it is the node's private address.
 // Errors: NotYet when the node waits for a config (maintenance mode),
 // Unauthorized when it presents another cluster's certificate, Unavailable when it
 // does not answer.
@@ -60,7 +60,7 @@ func Dial(ctx context.Context, bundle secrets.Value, address string) (*Node, err
 	if err != nil {
 		return nil, err
 	}
-	if relay, ok := cluster.RelayOf(ctx); ok {
+	if relay, ok := live.RelayOf(ctx); ok {
 		return dialThrough(ctx, relay, address, cfg)
 	}
 	address = withPort(address)

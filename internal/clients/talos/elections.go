@@ -12,7 +12,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // elected is what the configs of the controller manager and the scheduler have in common.
@@ -25,14 +25,14 @@ type elected interface {
 }
 
 // Elections returns, by component, the leader elections in which a node with a config takes part.
-func Elections(cfg coreconfig.Provider) map[string]cluster.Election {
+func Elections(cfg coreconfig.Provider) map[string]live.Election {
 	if m := cfg.Machine(); m == nil || !m.Type().IsControlPlane() {
 		return nil
 	}
-	out := map[string]cluster.Election{}
+	out := map[string]live.Election{}
 	add := func(name string, c elected, file map[string]any, more ...any) {
 		if lease, elects := leaseOf(name, c.ExtraArgs(), file); elects {
-			out[name] = cluster.Election{Lease: lease, Settings: settingsOf(cfg, c, append(more, file))}
+			out[name] = live.Election{Lease: lease, Settings: settingsOf(cfg, c, append(more, file))}
 		}
 	}
 	if c := cfg.K8sControllerManagerConfig(); c != nil && c.Enabled() {
@@ -49,8 +49,8 @@ func Elections(cfg coreconfig.Provider) map[string]cluster.Election {
 }
 
 // leaseOf reads the flags of a component, which win over its configuration file. Talos sets --leader-elect, so only a flag turns that off.
-func leaseOf(component string, args map[string][]string, file map[string]any) (lease cluster.LeaseName, elects bool) {
-	lease, elects = cluster.LeaseName{Namespace: "kube-system", Name: component}, true
+func leaseOf(component string, args map[string][]string, file map[string]any) (lease live.LeaseName, elects bool) {
+	lease, elects = live.LeaseName{Namespace: "kube-system", Name: component}, true
 	section, _ := file["leaderElection"].(map[string]any)
 	if name, _ := section["resourceName"].(string); name != "" {
 		lease.Name = name

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // etcd makes the calls that concern etcd, which control planes run.
@@ -48,26 +48,26 @@ func (n *etcd) Bootstrap(ctx context.Context) (BootstrapOutcome, error) {
 
 // EtcdMembers lists the members as the cluster knows them, sorted by host name.
 // It needs quorum.
-func (n *etcd) EtcdMembers(ctx context.Context) ([]cluster.EtcdMember, error) {
+func (n *etcd) EtcdMembers(ctx context.Context) ([]live.EtcdMember, error) {
 	return n.etcdMembers(ctx, false)
 }
 
 // etcdMembers asks the node's own member when local, and any member that the node
 // reaches otherwise.
-func (n *etcd) etcdMembers(ctx context.Context, local bool) ([]cluster.EtcdMember, error) {
+func (n *etcd) etcdMembers(ctx context.Context, local bool) ([]live.EtcdMember, error) {
 	resp, err := call(ctx, n.system, "list etcd members", repeatable, readTimeout, func(ctx context.Context) (*machine.EtcdMemberListResponse, error) {
 		return n.api.EtcdMemberList(ctx, &machine.EtcdMemberListRequest{QueryLocal: local})
 	})
 	if err != nil {
 		return nil, err
 	}
-	var out []cluster.EtcdMember
+	var out []live.EtcdMember
 	for _, m := range resp.GetMessages() {
 		for _, e := range m.GetMembers() {
-			out = append(out, cluster.EtcdMember{ID: e.GetId(), Name: e.GetHostname(), Address: peerAddress(e), Learner: e.GetIsLearner()})
+			out = append(out, live.EtcdMember{ID: e.GetId(), Name: e.GetHostname(), Address: peerAddress(e), Learner: e.GetIsLearner()})
 		}
 	}
-	slices.SortFunc(out, func(a, b cluster.EtcdMember) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b live.EtcdMember) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
 }
 
@@ -82,7 +82,7 @@ func peerAddress(m *machine.EtcdMember) string {
 }
 
 // readEtcdStatus reads the state of this node's own member.
-func (n *etcd) readEtcdStatus(ctx context.Context, h *cluster.EtcdHealth) error {
+func (n *etcd) readEtcdStatus(ctx context.Context, h *live.EtcdHealth) error {
 	const op = "read etcd status"
 	resp, err := call(ctx, n.system, op, repeatable, readTimeout, func(ctx context.Context) (*machine.EtcdStatusResponse, error) {
 		return n.api.EtcdStatus(ctx)
@@ -112,18 +112,18 @@ func (n *etcd) readEtcdStatus(ctx context.Context, h *cluster.EtcdHealth) error 
 func isAlarm(text string) bool { return strings.Contains(text, "alarm:") }
 
 // EtcdAlarms lists the raised alarms of all members. It needs quorum, and a learner refuses it.
-func (n *etcd) EtcdAlarms(ctx context.Context) ([]cluster.EtcdAlarm, error) {
+func (n *etcd) EtcdAlarms(ctx context.Context) ([]live.EtcdAlarm, error) {
 	resp, err := call(ctx, n.system, "list etcd alarms", repeatable, readTimeout, func(ctx context.Context) (*machine.EtcdAlarmListResponse, error) {
 		return n.api.EtcdAlarmList(ctx)
 	})
 	if err != nil {
 		return nil, err
 	}
-	var out []cluster.EtcdAlarm
+	var out []live.EtcdAlarm
 	for _, m := range resp.GetMessages() {
 		for _, a := range m.GetMemberAlarms() {
 			if a.GetAlarm() != machine.EtcdMemberAlarm_NONE {
-				out = append(out, cluster.EtcdAlarm{Type: a.GetAlarm().String(), Member: a.GetMemberId()})
+				out = append(out, live.EtcdAlarm{Type: a.GetAlarm().String(), Member: a.GetMemberId()})
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	netres "github.com/siderolabs/talos/pkg/machinery/resources/network"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // leaveTimeout bounds leaving: the node itself tries for five minutes while etcd
@@ -17,13 +17,13 @@ import (
 const leaveTimeout = 6 * time.Minute
 
 // EtcdHealth reports this node's member and all members as it knows them.
-func (n *etcd) EtcdHealth(ctx context.Context) (cluster.EtcdHealth, error) {
-	var out cluster.EtcdHealth
+func (n *etcd) EtcdHealth(ctx context.Context) (live.EtcdHealth, error) {
+	var out live.EtcdHealth
 	services, err := n.Services(ctx)
 	if err != nil {
 		return out, err
 	}
-	i := slices.IndexFunc(services, func(s cluster.TalosService) bool { return s.ID == "etcd" })
+	i := slices.IndexFunc(services, func(s live.TalosService) bool { return s.ID == "etcd" })
 	if i < 0 {
 		return out, nil
 	}
@@ -70,7 +70,7 @@ func (n *etcd) EtcdLeave(ctx context.Context) error {
 	}
 	member := func() (bool, error) {
 		members, err := n.EtcdMembers(ctx)
-		return slices.ContainsFunc(members, func(m cluster.EtcdMember) bool { return m.Name == name }), etcdError(err)
+		return slices.ContainsFunc(members, func(m live.EtcdMember) bool { return m.Name == name }), etcdError(err)
 	}
 	if is, err := member(); err != nil || !is {
 		return err

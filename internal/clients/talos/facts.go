@@ -18,7 +18,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -27,12 +27,12 @@ const MaintenanceStage = "maintenance"
 
 // Facts looks once. A node in maintenance mode is a state, not an error: its
 // stage is MaintenanceStage and nothing else is known. Errors as of Machines.Probe.
-func (Machines) Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error) {
+func (Machines) Facts(ctx context.Context, bundle secrets.Value, address string) (live.NodeFacts, error) {
 	n, err := Dial(ctx, bundle, address)
 	if fault.Is(err, fault.NotYet) {
-		return cluster.NodeFacts{Stage: MaintenanceStage, FreeBytes: -1}, nil
+		return live.NodeFacts{Stage: MaintenanceStage, FreeBytes: -1}, nil
 	} else if err != nil {
-		return cluster.NodeFacts{}, err
+		return live.NodeFacts{}, err
 	}
 	out, err := n.Facts(ctx)
 	return out, closeAfter(n, err)
@@ -58,8 +58,8 @@ func (Machines) Config(ctx context.Context, bundle secrets.Value, address string
 
 // Facts reads what the node runs. What it does not know yet, because it has just
 // booted, is left empty. Errors: Unavailable when it stops to answer.
-func (n *system) Facts(ctx context.Context) (cluster.NodeFacts, error) {
-	r := factsReader{node: n, facts: cluster.NodeFacts{FreeBytes: -1}}
+func (n *system) Facts(ctx context.Context) (live.NodeFacts, error) {
+	r := factsReader{node: n, facts: live.NodeFacts{FreeBytes: -1}}
 	var err error
 	if r.facts.Version, err = n.Version(ctx); err != nil {
 		return r.facts, err
@@ -77,7 +77,7 @@ func (n *system) Facts(ctx context.Context) (cluster.NodeFacts, error) {
 // factsReader collects the facts of a node. Each method fills in what one call tells.
 type factsReader struct {
 	node  *system
-	facts cluster.NodeFacts
+	facts live.NodeFacts
 }
 
 func (r *factsReader) readStatus(ctx context.Context) error {

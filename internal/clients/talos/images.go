@@ -15,13 +15,14 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
-func namespaceOf(s cluster.ImageSpace) (common.ContainerdNamespace, error) {
+func namespaceOf(s live.ImageSpace) (common.ContainerdNamespace, error) {
 	switch s {
-	case cluster.SystemImage:
+	case live.SystemImage:
 		return common.ContainerdNamespace_NS_SYSTEM, nil
-	case cluster.KubernetesImage:
+	case live.KubernetesImage:
 		return common.ContainerdNamespace_NS_CRI, nil
 	}
 	return 0, fault.New(fault.Internal, "choose the image space", "there is no image space %q", string(s))
@@ -51,7 +52,7 @@ func (n *system) streamsImages(ctx context.Context) (bool, error) {
 // people; Talos before 1.13 reports nothing until it is done. Errors: Invalid
 // when there is no such image, Unauthorized when the registry refuses it,
 // Unavailable when registry or node do not answer.
-func (n *system) Pull(ctx context.Context, image string, space cluster.ImageSpace, progress func(string)) error {
+func (n *system) Pull(ctx context.Context, image string, space live.ImageSpace, progress func(string)) error {
 	namespace, err := namespaceOf(space)
 	if err != nil {
 		return err

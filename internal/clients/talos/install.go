@@ -17,7 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // wholeTimeout bounds the answer to an upgrade of Talos before 1.13: the node
@@ -38,14 +38,14 @@ const wholeTimeout = 10 * time.Minute
 // Errors: Conflict while an installer runs, NotFound when the image has not been pulled, Invalid before
 // Talos 1.13, those of exitError, and Ambiguous when the call ended without an exit code. The installer
 // continues when its client goes away.
-func (n *system) Install(ctx context.Context, image, bootID string, progress func(string)) (cluster.Installation, error) {
+func (n *system) Install(ctx context.Context, image, bootID string, progress func(string)) (live.Installation, error) {
 	// The checks share one deadline, so that a worker that was suspended among them does not act on old answers.
 	checks, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	// Talos checks its lock before it refuses a request without an image.
 	_, _, err := n.runInstaller(checks, "", repeatable, readTimeout, nil)
 	if f, ok := errors.AsType[*fault.Error](err); !ok || f.Code != codes.InvalidArgument.String() {
-		return cluster.Installation{}, cmp.Or[error](installError(image, err),
+		return live.Installation{}, cmp.Or[error](installError(image, err),
 			fault.New(fault.Internal, "install", "%s accepts a request without an image", n.address))
 	}
 	found, err := n.installation(checks)
@@ -53,7 +53,7 @@ func (n *system) Install(ctx context.Context, image, bootID string, progress fun
 		return found, err
 	}
 	if now, err := n.bootID(checks); err != nil || bootID != "" && now != bootID {
-		return cluster.Installation{Earlier: true}, err
+		return live.Installation{Earlier: true}, err
 	}
 	code, last, err := n.runInstaller(ctx, image, once, stallTimeout, progress)
 	if err != nil {

@@ -6,14 +6,14 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
 )
 
 // installs asks the first node for an installation until no installer runs there, and compares the result.
-func (m *machines) installs(image, bootID string, want cluster.Installation) {
+func (m *machines) installs(image, bootID string, want live.Installation) {
 	m.t.Helper()
-	var got cluster.Installation
+	var got live.Installation
 	await(m.t, "install", func(ctx context.Context) (bool, string, error) {
 		err := m.on(0, func(n *talos.Node) (err error) {
 			got, err = n.Install(ctx, image, bootID, nil)
@@ -67,7 +67,7 @@ func TestInstallOnce(t *testing.T) {
 			now := old
 			rebooted := func() {
 				before := now.BootID
-				now = m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.BootID != before })
+				now = m.awaitReady(0, func(f live.NodeFacts) bool { return f.BootID != before })
 			}
 			if tc.grub {
 				m.nodes[0].UseGRUB()
@@ -75,20 +75,20 @@ func TestInstallOnce(t *testing.T) {
 			}
 			image, other := installer(newSchematic, tc.to), installer(newSchematic, "v1.13.7")
 			for _, image := range []string{image, other} {
-				m.must(0, "pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, nil) })
+				m.must(0, "pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, live.SystemImage, nil) })
 			}
 			for name, first := range firsts {
 				boot := now.BootID
 				first(m, func(ctx context.Context, progress func(string)) func(*talos.Node) error {
 					return func(n *talos.Node) error { _, err := n.Install(ctx, image, boot, progress); return err }
 				})
-				m.installs(image, boot, cluster.Installation{Earlier: true, Version: tc.shows})
-				m.installs(other, "", cluster.Installation{Earlier: true, Version: tc.shows})
-				m.must(0, "reboot", func(n *talos.Node) error { return n.Reboot(t.Context(), cluster.RebootDefault) })
+				m.installs(image, boot, live.Installation{Earlier: true, Version: tc.shows})
+				m.installs(other, "", live.Installation{Earlier: true, Version: tc.shows})
+				m.must(0, "reboot", func(n *talos.Node) error { return n.Reboot(t.Context(), live.RebootDefault) })
 				if rebooted(); now.Version != tc.to || now.Schematic != newSchematic {
 					t.Fatalf("%s: it has booted %s %s", name, now.Version, now.Schematic)
 				}
-				m.installs(image, boot, cluster.Installation{Earlier: true}) // a caller that comes late
+				m.installs(image, boot, live.Installation{Earlier: true}) // a caller that comes late
 				m.must(0, "rollback", func(n *talos.Node) error { return n.Rollback(t.Context()) })
 				if rebooted(); now.Version != old.Version || now.Schematic != old.Schematic {
 					t.Fatalf("%s: the rollback has booted %s %s", name, now.Version, now.Schematic)
@@ -105,14 +105,14 @@ func TestInstallOnAFullPartition(t *testing.T) {
 	m.nodes[0].Inject(talosnode.Faults{BootPartitionFull: true})
 	for version, code := range map[string]string{"v1.13.9": "exit code 1", "v1.14.1": "exit code 7 (installation)"} {
 		image := installer(newSchematic, version)
-		m.must(0, "pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, nil) })
+		m.must(0, "pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, live.SystemImage, nil) })
 		m.refused(0, "install", fault.Unsafe, code+": failed to install bootloader: write /boot: no space left on device; remove the cause",
 			func(n *talos.Node) error { _, err := n.Install(t.Context(), image, "", nil); return err })
 	}
 	m.nodes[0].Inject(talosnode.Faults{})
 	image := installer(newSchematic, "v1.13.9")
-	m.must(0, "pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, nil) })
-	m.installs(image, "", cluster.Installation{})
+	m.must(0, "pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, live.SystemImage, nil) })
+	m.installs(image, "", live.Installation{})
 }
 
 // An image whose files were lost must not fail each further attempt.
@@ -120,7 +120,7 @@ func TestInstallAfterADamagedPull(t *testing.T) {
 	m := newMachines(t, "v1.13.5", 1)
 	m.nodes[0].Inject(talosnode.Faults{DamagePull: true})
 	image := installer(newSchematic, "v1.13.9")
-	pull := func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, nil) }
+	pull := func(n *talos.Node) error { return n.Pull(t.Context(), image, live.SystemImage, nil) }
 	m.must(0, "pull", pull)
 	m.refused(0, "install", fault.Ambiguous, "exec format error", func(n *talos.Node) error { _, err := n.Install(t.Context(), image, "", nil); return err })
 	m.must(0, "pull", pull)

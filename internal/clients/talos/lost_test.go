@@ -9,7 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // wire forwards one machine API. Once it is cut, requests still arrive, answers do
@@ -112,17 +112,17 @@ func (m *machines) lose(i int, what string, kind fault.Kind, work func(*talos.No
 func TestLostAnswers(t *testing.T) {
 	m := newMachines(t, "v1.13.5", 1)
 	image := installer(newSchematic, "v1.13.9") // of the same etcd, which reads the data after the rollback
-	m.must(0, "pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, nil) })
-	m.installs(image, "", cluster.Installation{})
+	m.must(0, "pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, live.SystemImage, nil) })
+	m.installs(image, "", live.Installation{})
 
 	before := m.facts(0)
-	m.lose(0, "reboot", fault.Ambiguous, func(n *talos.Node) error { return n.Reboot(t.Context(), cluster.RebootDefault) })
-	after := m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.BootID != before.BootID })
+	m.lose(0, "reboot", fault.Ambiguous, func(n *talos.Node) error { return n.Reboot(t.Context(), live.RebootDefault) })
+	after := m.awaitReady(0, func(f live.NodeFacts) bool { return f.BootID != before.BootID })
 	if after.Version != "v1.13.9" {
 		t.Errorf("after the reboot: %s", after.Version)
 	}
 	m.lose(0, "rollback", fault.Ambiguous, func(n *talos.Node) error { return n.Rollback(t.Context()) })
-	if back := m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.BootID != after.BootID }); back.Version != "v1.13.5" {
+	if back := m.awaitReady(0, func(f live.NodeFacts) bool { return f.BootID != after.BootID }); back.Version != "v1.13.5" {
 		t.Errorf("after the rollback: %s", back.Version)
 	}
 }
@@ -133,7 +133,7 @@ func TestLostAnswerBefore113(t *testing.T) {
 	m.lose(0, "upgrade", fault.Ambiguous, func(n *talos.Node) error {
 		return n.UpgradeWhole(t.Context(), installer(newSchematic, "v1.13.5"))
 	})
-	if after := m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.BootID != before.BootID }); after.Version != "v1.13.5" {
+	if after := m.awaitReady(0, func(f live.NodeFacts) bool { return f.BootID != before.BootID }); after.Version != "v1.13.5" {
 		t.Errorf("after the upgrade: %s", after.Version)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -44,14 +44,14 @@ func closeAfter(n *Node, err error) error {
 // Probe looks once. A node in maintenance mode is a state, not an error.
 // Errors: Unavailable when the node does not answer, Unauthorized when it
 // belongs to another cluster.
-func (Machines) Probe(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeProbe, error) {
+func (Machines) Probe(ctx context.Context, bundle secrets.Value, address string) (live.NodeProbe, error) {
 	n, err := Dial(ctx, bundle, address)
 	if fault.Is(err, fault.NotYet) {
-		return cluster.NodeProbe{Maintenance: true}, nil
+		return live.NodeProbe{Maintenance: true}, nil
 	} else if err != nil {
-		return cluster.NodeProbe{}, err
+		return live.NodeProbe{}, err
 	}
-	var out cluster.NodeProbe
+	var out live.NodeProbe
 	out.Version, err = n.Version(ctx)
 	if fault.Is(err, fault.Unavailable) {
 		if why := n.refusal(ctx); why != "" {
@@ -80,20 +80,20 @@ func (Machines) Complete(ctx context.Context, bundle secrets.Value, address stri
 }
 
 // Boot calls Node.Boot.
-func (Machines) Boot(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeBoot, error) {
-	return askNode(ctx, bundle, address, func(n *Node) (cluster.NodeBoot, error) { return n.Boot(ctx) })
+func (Machines) Boot(ctx context.Context, bundle secrets.Value, address string) (live.NodeBoot, error) {
+	return askNode(ctx, bundle, address, func(n *Node) (live.NodeBoot, error) { return n.Boot(ctx) })
 }
 
 // Pull calls Node.Pull.
-func (Machines) Pull(ctx context.Context, bundle secrets.Value, address, image string, space cluster.ImageSpace, progress func(string)) error {
+func (Machines) Pull(ctx context.Context, bundle secrets.Value, address, image string, space live.ImageSpace, progress func(string)) error {
 	return onNode(ctx, bundle, address, func(n *Node) error {
 		return n.Pull(ctx, image, space, progress)
 	})
 }
 
 // Install calls Node.Install.
-func (Machines) Install(ctx context.Context, bundle secrets.Value, address, image, bootID string, progress func(string)) (cluster.Installation, error) {
-	return askNode(ctx, bundle, address, func(n *Node) (cluster.Installation, error) { return n.Install(ctx, image, bootID, progress) })
+func (Machines) Install(ctx context.Context, bundle secrets.Value, address, image, bootID string, progress func(string)) (live.Installation, error) {
+	return askNode(ctx, bundle, address, func(n *Node) (live.Installation, error) { return n.Install(ctx, image, bootID, progress) })
 }
 
 // UpgradeWhole calls Node.UpgradeWhole.
@@ -102,7 +102,7 @@ func (Machines) UpgradeWhole(ctx context.Context, bundle secrets.Value, address,
 }
 
 // Reboot calls Node.Reboot.
-func (Machines) Reboot(ctx context.Context, bundle secrets.Value, address string, mode cluster.RebootMode) error {
+func (Machines) Reboot(ctx context.Context, bundle secrets.Value, address string, mode live.RebootMode) error {
 	return onNode(ctx, bundle, address, func(n *Node) error { return n.Reboot(ctx, mode) })
 }
 
@@ -170,8 +170,8 @@ func (Machines) Recover(ctx context.Context, bundle secrets.Value, address strin
 // and answers below quorum too: Leader is 0 then, and nothing else
 // is known, since Talos refuses lists of members and alarms without a leader. A learner has neither list. Errors
 // as of Probe; NotYet in maintenance mode; Invalid when another server runs in place of etcd.
-func (Machines) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
-	return askNode(ctx, bundle, address, func(n *Node) (cluster.EtcdHealth, error) { return n.EtcdHealth(ctx) })
+func (Machines) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (live.EtcdHealth, error) {
+	return askNode(ctx, bundle, address, func(n *Node) (live.EtcdHealth, error) { return n.EtcdHealth(ctx) })
 }
 
 // KubeletSigned calls Node.KubeletSigned.

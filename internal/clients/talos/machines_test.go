@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/clients/talos/talosversion"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
@@ -66,7 +66,7 @@ func newMachines(t *testing.T, version string, count int, options ...nodetest.Op
 	}
 	m.awaitVoters(0, count)
 	for i := range count {
-		m.awaitReady(i, func(cluster.NodeFacts) bool { return true })
+		m.awaitReady(i, func(live.NodeFacts) bool { return true })
 	}
 	return m
 }
@@ -115,7 +115,7 @@ func (m *machines) refused(i int, what string, kind fault.Kind, text string, wor
 	}
 }
 
-func (m *machines) facts(i int) cluster.NodeFacts {
+func (m *machines) facts(i int) live.NodeFacts {
 	m.t.Helper()
 	f, err := machineAPI.Facts(m.t.Context(), m.bundle, m.address(i))
 	if err != nil {
@@ -125,9 +125,9 @@ func (m *machines) facts(i int) cluster.NodeFacts {
 }
 
 // awaitReady waits until a node is ready and as wanted.
-func (m *machines) awaitReady(i int, wanted func(cluster.NodeFacts) bool) cluster.NodeFacts {
+func (m *machines) awaitReady(i int, wanted func(live.NodeFacts) bool) live.NodeFacts {
 	m.t.Helper()
-	var got cluster.NodeFacts
+	var got live.NodeFacts
 	await(m.t, m.name(i)+" ready", func(ctx context.Context) (bool, string, error) {
 		f, err := machineAPI.Facts(ctx, m.bundle, m.address(i))
 		got = f
@@ -136,7 +136,7 @@ func (m *machines) awaitReady(i int, wanted func(cluster.NodeFacts) bool) cluste
 	return got
 }
 
-func (m *machines) health(i int) cluster.EtcdHealth {
+func (m *machines) health(i int) live.EtcdHealth {
 	m.t.Helper()
 	h, err := machineAPI.EtcdHealth(m.t.Context(), m.bundle, m.address(i))
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -71,17 +71,17 @@ func (n *system) MachineStatus(ctx context.Context) (MachineStatus, error) {
 }
 
 // Services lists the services of a node.
-func (n *system) Services(ctx context.Context) ([]cluster.TalosService, error) {
+func (n *system) Services(ctx context.Context) ([]live.TalosService, error) {
 	resp, err := call(ctx, n, "list services", repeatable, readTimeout, func(ctx context.Context) (*machine.ServiceListResponse, error) {
 		return n.api.ServiceList(ctx)
 	})
 	if err != nil {
 		return nil, err
 	}
-	var out []cluster.TalosService
+	var out []live.TalosService
 	for _, m := range resp.GetMessages() {
 		for _, s := range m.GetServices() {
-			one := cluster.TalosService{
+			one := live.TalosService{
 				ID: s.GetId(), State: s.GetState(), Healthy: s.GetHealth().GetHealthy(),
 				Checked: !s.GetHealth().GetUnknown(), Message: s.GetHealth().GetLastMessage(),
 			}

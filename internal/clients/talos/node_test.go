@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/clients/talos/talosversion"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
@@ -78,7 +79,7 @@ func await(t *testing.T, what string, read func(context.Context) (bool, string, 
 }
 
 // voters are the host names of the members that vote.
-func voters(h cluster.EtcdHealth) []string {
+func voters(h live.EtcdHealth) []string {
 	var out []string
 	for _, m := range h.Members {
 		if !m.Learner {

@@ -9,7 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Contents of a disk for which Talos' probe has no name.
@@ -57,7 +57,7 @@ func (r *hardwareReader) readDisks(ctx context.Context) error {
 		if spec.Size == 0 || notHardware.MatchString(id) {
 			continue
 		}
-		disk := cluster.Disk{
+		disk := live.Disk{
 			Device: machineText(spec.DevPath), Bytes: spec.Size, Model: machineText(spec.Model),
 			WWID: diskIdentifier(spec.WWID), Serial: diskIdentifier(spec.Serial), BusPath: busPath(spec),
 			USB: spec.Transport == "usb", NoTransport: spec.Transport == "", ReadOnly: spec.Readonly || spec.CDROM,

@@ -16,6 +16,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -23,10 +25,10 @@ import (
 // the peer whose fingerprint it returns. MemoryMiB is what Linux has, a little less than is installed.
 // Errors: Unavailable when nothing answers; Unauthorized when the machine has another config; NotYet until Talos has discovered its links,
 // disks and volumes, and while it leaves maintenance mode.
-func (Machines) Hardware(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error) {
+func (Machines) Hardware(ctx context.Context, bundle secrets.Value, address string) (live.Hardware, error) {
 	var r hardwareReader
 	err := onPinned(ctx, bundle, address, func(n *system) error {
-		r = hardwareReader{node: n, out: cluster.Hardware{Maintenance: isMaintenance(n.cert), Fingerprint: fingerprintOf(n.cert)}}
+		r = hardwareReader{node: n, out: live.Hardware{Maintenance: isMaintenance(n.cert), Fingerprint: fingerprintOf(n.cert)}}
 		// When the disks are discovered, udev has also loaded the drivers of the links.
 		reads := []func(context.Context) error{
 			r.readVersion, r.readDisks, r.readLinks, r.readFirmware, r.readSize, r.readCallers, r.readBoot, r.readInstall, r.readVolumes,
@@ -44,7 +46,7 @@ func (Machines) Hardware(ctx context.Context, bundle secrets.Value, address stri
 		return nil
 	})
 	if err != nil {
-		return cluster.Hardware{}, err
+		return live.Hardware{}, err
 	}
 	return r.out, nil
 }
@@ -52,7 +54,7 @@ func (Machines) Hardware(ctx context.Context, bundle secrets.Value, address stri
 // hardwareReader collects what a machine reports. In maintenance mode it has the role os:reader, which reads no files and no sensitive resources.
 type hardwareReader struct {
 	node *system
-	out  cluster.Hardware
+	out  live.Hardware
 }
 
 // listResources returns all resources of a type, sorted by id.
@@ -166,7 +168,7 @@ func (r *hardwareReader) readInstall(ctx context.Context) error {
 func (r *hardwareReader) readFirmware(ctx context.Context) error {
 	list, err := listResources[*hardware.SystemInformation](ctx, r.node, "read system information")
 	for _, info := range list {
-		r.out.UUID, r.out.Serial = cluster.PlausibleUUID(info.TypedSpec().UUID), cluster.PlausibleSerial(machineText(info.TypedSpec().SerialNumber))
+		r.out.UUID, r.out.Serial = validate.PlausibleUUID(info.TypedSpec().UUID), validate.PlausibleSerial(machineText(info.TypedSpec().SerialNumber))
 	}
 	return err
 }

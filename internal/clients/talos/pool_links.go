@@ -10,7 +10,7 @@ import (
 	netres "github.com/siderolabs/talos/pkg/machinery/resources/network"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // readLinks reads the physical links, and the others that have an address. That leaves out the links of pods.
@@ -37,10 +37,10 @@ func (r *hardwareReader) readLinks(ctx context.Context) error {
 	}
 	for _, l := range links {
 		if spec := l.TypedSpec(); spec.Physical() || len(own[spec.Index]) > 0 {
-			r.out.Links = append(r.out.Links, cluster.Link{Name: machineText(l.Metadata().ID()), MAC: permanentMAC(spec), Addresses: own[spec.Index]})
+			r.out.Links = append(r.out.Links, live.Link{Name: machineText(l.Metadata().ID()), MAC: permanentMAC(spec), Addresses: own[spec.Index]})
 		}
 	}
-	if !slices.ContainsFunc(r.out.Links, func(l cluster.Link) bool { return len(l.Addresses) > 0 }) {
+	if !slices.ContainsFunc(r.out.Links, func(l live.Link) bool { return len(l.Addresses) > 0 }) {
 		return fault.New(fault.NotYet, op, "%s shows no link with an address yet", r.node.address)
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
@@ -63,7 +63,7 @@ func (m *metal) config(version, serial string, patches ...string) secrets.Value 
 }
 
 // shows waits until the machine reports what is wanted.
-func (m *metal) shows(what string, wanted func(cluster.Hardware) bool) (h cluster.Hardware) {
+func (m *metal) shows(what string, wanted func(live.Hardware) bool) (h live.Hardware) {
 	m.t.Helper()
 	await(m.t, what, func(ctx context.Context) (_ bool, _ string, err error) {
 		h, err = machineAPI.Hardware(ctx, m.bundle, m.address)
@@ -72,16 +72,16 @@ func (m *metal) shows(what string, wanted func(cluster.Hardware) bool) (h cluste
 	return h
 }
 
-func (m *metal) waits() cluster.Hardware {
+func (m *metal) waits() live.Hardware {
 	m.t.Helper()
-	return m.shows("maintenance mode", func(h cluster.Hardware) bool { return h.Maintenance })
+	return m.shows("maintenance mode", func(h live.Hardware) bool { return h.Maintenance })
 }
 
 // take sends a config, and waits until the machine has booted with it from its disk.
-func (m *metal) take(config secrets.Value) cluster.Hardware {
+func (m *metal) take(config secrets.Value) live.Hardware {
 	m.t.Helper()
 	m.fails("configure", machineAPI.Configure(m.t.Context(), m.address, m.waits().Fingerprint, config), "", "")
-	return m.shows("the installed system", func(h cluster.Hardware) bool { return !h.Maintenance && h.Schematic == newSchematic })
+	return m.shows("the installed system", func(h live.Hardware) bool { return !h.Maintenance && h.Schematic == newSchematic })
 }
 
 // fails checks the kind of an error, which is empty for none, and a part of its text.
@@ -142,16 +142,16 @@ func TestHardwareInMaintenanceMode(t *testing.T) {
 	m.fails("connect another client", err, "", "")
 	got := m.waits()
 	m.fails("disconnect it", other.Close(), "", "")
-	want := cluster.Hardware{
+	want := live.Hardware{
 		Maintenance: true, Fingerprint: m.Fingerprint(), Version: "v1.13.5", Schematic: oldSchematic, Stage: talos.MaintenanceStage,
 		Platform: "metal", Arch: "amd64", UUID: "4c4c4544-0042-3010-8052-b4c04f4d3732", Serial: "CZ123", CPUs: 2, MemoryMiB: 3917,
 		Callers: []netip.Addr{netip.MustParseAddr("127.0.0.1")},
-		Links: []cluster.Link{
+		Links: []live.Link{
 			{Name: "bond0", Addresses: []netip.Prefix{netip.MustParsePrefix("10.11.0.1/24"), netip.MustParsePrefix(m.address + "/24")}},
 			{Name: "eth0", MAC: "02:00:00:00:00:0a"},
 			{Name: "eth1", MAC: "02:00:00:00:00:0b"},
 		},
-		Disks: []cluster.Disk{
+		Disks: []live.Disk{
 			{Device: "/dev/md0", Bytes: size},
 			{
 				Device: "/dev/nvme0n1", Bytes: size, WWID: "eui.01", Serial: "S1", BusPath: "/virtual/nvme-subsystem",
@@ -229,7 +229,7 @@ func TestTakeAndGiveBack(t *testing.T) {
 
 			old := m.address
 			m.address = m.lab.Move(m.Node, netip.MustParseAddr(old)).String()
-			moved := m.shows("the new address", func(cluster.Hardware) bool { return true })
+			moved := m.shows("the new address", func(live.Hardware) bool { return true })
 			m.fails("reset at the old address", machineAPI.Reset(ctx, m.bundle, old, moved.BootID), fault.Unavailable, "does not answer")
 			m.fails("reset an earlier boot", machineAPI.Reset(ctx, m.bundle, m.address, node.BootID), fault.Conflict, moved.BootID)
 			if got := m.partitions("blank"); got != tt.partitions {
@@ -261,9 +261,9 @@ func TestUnattendedInstallationIsSeen(t *testing.T) {
 	t.Parallel()
 	m := newMetal(t, "v1.14.1", twoDisks(), talosnode.Faults{InstallHangs: true})
 	m.fails("configure", machineAPI.Configure(t.Context(), m.address, m.waits().Fingerprint, m.config("v1.14.1", "blank")), "", "")
-	m.shows("the installation", func(h cluster.Hardware) bool { return h.Stage == "installing" })
+	m.shows("the installation", func(h live.Hardware) bool { return h.Stage == "installing" })
 	m.Inject(talosnode.Faults{})
-	m.shows("the boot from the disk", func(h cluster.Hardware) bool { return h.Stage == "booting" && h.Schematic == newSchematic })
+	m.shows("the boot from the disk", func(h live.Hardware) bool { return h.Stage == "booting" && h.Schematic == newSchematic })
 }
 
 func TestConfigureRefusals(t *testing.T) {
@@ -288,7 +288,7 @@ func TestConfigureRefusals(t *testing.T) {
 
 	m.Inject(talosnode.Faults{InstallHangs: true, LoseApplyResponse: true})
 	m.fails("no answer", machineAPI.Configure(ctx, m.address, now, good), fault.Ambiguous, "")
-	installing := m.shows("the installation", func(h cluster.Hardware) bool { return h.Stage == "installing" })
+	installing := m.shows("the installation", func(h live.Hardware) bool { return h.Stage == "installing" })
 	m.fails("reset meanwhile", machineAPI.Reset(ctx, m.bundle, m.address, installing.BootID), fault.NotYet, "has not located")
 
 	// The config was only in memory. Of several disks that match, Talos overwrites the first.

@@ -14,13 +14,13 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // Volumes returns the volumes of a node's config that exist and may have data, and the partitions of those that the config has lost: Talos
 // only unmounts them. Errors as of Machines.Config.
-func (Machines) Volumes(ctx context.Context, bundle secrets.Value, address string) ([]cluster.Volume, error) {
+func (Machines) Volumes(ctx context.Context, bundle secrets.Value, address string) ([]live.Volume, error) {
 	n, err := Dial(ctx, bundle, address)
 	if err != nil {
 		return nil, err
@@ -36,8 +36,8 @@ func (Machines) Volumes(ctx context.Context, bundle secrets.Value, address strin
 	for _, d := range found {
 		id := machineText(d.TypedSpec().PartitionLabel)
 		own := strings.HasPrefix(id, constants.UserVolumePrefix) || strings.HasPrefix(id, constants.RawVolumePrefix)
-		if own && !slices.ContainsFunc(r.out.Volumes, func(v cluster.Volume) bool { return v.ID == id }) {
-			r.out.Volumes = append(r.out.Volumes, cluster.Volume{ID: id, Partition: true})
+		if own && !slices.ContainsFunc(r.out.Volumes, func(v live.Volume) bool { return v.ID == id }) {
+			r.out.Volumes = append(r.out.Volumes, live.Volume{ID: id, Partition: true})
 		}
 	}
 	return r.out.Volumes, nil
@@ -73,12 +73,12 @@ func (r *hardwareReader) readVolumes(ctx context.Context) error {
 const maxVolumeError = 300
 
 // failedVolumes returns the user, raw and swap volumes in the phase failed. Their node is ready all the same.
-func failedVolumes(states []*block.VolumeStatus) (out []cluster.FailedVolume) {
+func failedVolumes(states []*block.VolumeStatus) (out []live.FailedVolume) {
 	prefixes := []string{constants.UserVolumePrefix, constants.RawVolumePrefix, constants.SwapVolumePrefix}
 	for _, s := range states {
 		id, status := s.Metadata().ID(), s.TypedSpec()
 		if status.Phase == block.VolumePhaseFailed && slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(id, p) }) {
-			out = append(out, cluster.FailedVolume{
+			out = append(out, live.FailedVolume{
 				ID: machineText(id), Error: printable(strings.Join(strings.Fields(status.ErrorMessage), " "), maxVolumeError),
 				Located: status.Location != "", Undecrypted: status.PreFailPhase == block.VolumePhaseProvisioned,
 			})
@@ -90,8 +90,8 @@ func failedVolumes(states []*block.VolumeStatus) (out []cluster.FailedVolume) {
 // volumesOf returns the volumes of a config that may have data. Existing and external volumes are left out: Talos neither encrypts nor wipes them.
 //
 // Source: the transformers in volumeconfig/user_volumes.go of machined.
-func volumesOf(cfg coreconfig.Provider, states []*block.VolumeStatus, found []*block.DiscoveredVolume) (out []cluster.Volume) {
-	add := func(v cluster.Volume, encryption config.EncryptionConfig) {
+func volumesOf(cfg coreconfig.Provider, states []*block.VolumeStatus, found []*block.DiscoveredVolume) (out []live.Volume) {
+	add := func(v live.Volume, encryption config.EncryptionConfig) {
 		var status block.VolumeStatusSpec
 		if i := slices.IndexFunc(states, func(s *block.VolumeStatus) bool { return s.Metadata().ID() == v.ID }); i >= 0 {
 			status = *states[i].TypedSpec()
@@ -110,15 +110,15 @@ func volumesOf(cfg coreconfig.Provider, states []*block.VolumeStatus, found []*b
 	}
 	for _, c := range cfg.UserVolumeConfigs() {
 		kind := c.Type().ValueOr(block.VolumeTypePartition)
-		add(cluster.Volume{
+		add(live.Volume{
 			ID: constants.UserVolumePrefix + c.Name(), Partition: kind == block.VolumeTypePartition, Directory: kind == block.VolumeTypeDirectory,
 		}, c.Encryption())
 	}
 	for _, c := range cfg.RawVolumeConfigs() {
-		add(cluster.Volume{ID: constants.RawVolumePrefix + c.Name(), Partition: true}, c.Encryption())
+		add(live.Volume{ID: constants.RawVolumePrefix + c.Name(), Partition: true}, c.Encryption())
 	}
 	for _, c := range cfg.SwapVolumeConfigs() {
-		add(cluster.Volume{ID: constants.SwapVolumePrefix + c.Name(), Partition: true, Swap: true}, c.Encryption())
+		add(live.Volume{ID: constants.SwapVolumePrefix + c.Name(), Partition: true, Swap: true}, c.Encryption())
 	}
 	return out
 }

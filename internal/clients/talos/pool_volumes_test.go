@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
 )
 
@@ -28,8 +28,8 @@ func TestVolumesOfANode(t *testing.T) {
 		"{apiVersion: v1alpha1, kind: UserVolumeConfig, name: folder, volumeType: directory}",
 		"{apiVersion: v1alpha1, kind: LinkConfig, name: eth7, addresses: [{address: 192.0.2.7/24}]}",
 	))
-	h := m.shows("open volumes", func(h cluster.Hardware) bool { return len(h.Volumes) == 4 && h.Volumes[2].Open && len(h.Failed) == 2 })
-	if diff := cmp.Diff([]cluster.Volume{
+	h := m.shows("open volumes", func(h live.Hardware) bool { return len(h.Volumes) == 4 && h.Volumes[2].Open && len(h.Failed) == 2 })
+	if diff := cmp.Diff([]live.Volume{
 		{ID: "u-data", Partition: true},
 		{ID: "u-locked", Partition: true, Locked: true, Open: true},
 		{ID: "u-spare", Partition: true, Open: true},
@@ -40,7 +40,7 @@ func TestVolumesOfANode(t *testing.T) {
 	if alone, err := machineAPI.Volumes(t.Context(), m.bundle, m.address); err != nil || !cmp.Equal(alone, h.Volumes) {
 		t.Errorf("the volumes alone: %+v, %v", alone, err)
 	}
-	if diff := cmp.Diff([]cluster.FailedVolume{
+	if diff := cmp.Diff([]live.FailedVolume{
 		{ID: "u-data", Error: "no key opens it", Located: true, Undecrypted: true},
 		{ID: "u-nowhere", Error: "no disk suits it"},
 	}, h.Failed); diff != "" {

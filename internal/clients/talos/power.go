@@ -6,20 +6,20 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Reboot restarts a node into the slot that was written last, without draining:
 // that is the caller's. The answer comes before anything happens; whether it
 // happened, the boot id shows: while something else holds the node, Talos drops an
 // accepted request. Errors: Ambiguous when the answer was lost.
-func (n *system) Reboot(ctx context.Context, mode cluster.RebootMode) error {
+func (n *system) Reboot(ctx context.Context, mode live.RebootMode) error {
 	const op = "reboot"
 	var want machine.RebootRequest_Mode
 	switch mode {
-	case cluster.RebootDefault, "":
+	case live.RebootDefault, "":
 		want = machine.RebootRequest_DEFAULT
-	case cluster.RebootPowerCycle:
+	case live.RebootPowerCycle:
 		want = machine.RebootRequest_POWERCYCLE
 	default:
 		return fault.New(fault.Internal, op, "there is no reboot mode %q", string(mode))

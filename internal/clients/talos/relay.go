@@ -9,12 +9,12 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/client"
 	"google.golang.org/grpc"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // dialThrough connects to a control plane whose apid forwards each call to the node with a private address, and checks that one's
 // certificate.
-func dialThrough(ctx context.Context, r cluster.Relay, node string, cfg *tls.Config) (*Node, error) {
+func dialThrough(ctx context.Context, r live.Relay, node string, cfg *tls.Config) (*Node, error) {
 	// No certificate names a load balancer, which may also choose another control plane for each connection.
 	cfg.InsecureSkipVerify = true
 	cfg.VerifyConnection = func(s tls.ConnectionState) error { return verifyPlane(s.PeerCertificates, cfg.RootCAs, r.Planes) }

@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
 )
 
@@ -20,21 +21,21 @@ func TestRelay(t *testing.T) {
 	}).Reveal(), image(version))
 	lab.Boot(open)
 	lab.Boot(closed)
-	node, relay := closed.Private[0].String(), cluster.Relay{Address: open.Loopback.String(), Planes: []string{open.Private[0].String()}}
+	node, relay := closed.Private[0].String(), live.Relay{Address: open.Loopback.String(), Planes: []string{open.Private[0].String()}}
 	await(t, "the node behind the relay", func(ctx context.Context) (bool, string, error) {
-		f, err := machineAPI.Facts(cluster.WithRelay(ctx, relay), b, node)
+		f, err := machineAPI.Facts(live.WithRelay(ctx, relay), b, node)
 		return f.Hostname == closed.Name, f.Hostname, err
 	})
 
-	other := cluster.Relay{Address: relay.Address, Planes: []string{node}}
-	if _, err := machineAPI.Facts(cluster.WithRelay(t.Context(), other), b, node); !fault.Is(err, fault.Unauthorized) {
+	other := live.Relay{Address: relay.Address, Planes: []string{node}}
+	if _, err := machineAPI.Facts(live.WithRelay(t.Context(), other), b, node); !fault.Is(err, fault.Unauthorized) {
 		t.Errorf("a relay with the certificate of another node: %v", err)
 	}
-	if _, err := machineAPI.Facts(cluster.WithRelay(t.Context(), relay), bundle(t, "v1.13"), node); !fault.Is(err, fault.Unauthorized) {
+	if _, err := machineAPI.Facts(live.WithRelay(t.Context(), relay), bundle(t, "v1.13"), node); !fault.Is(err, fault.Unauthorized) {
 		t.Errorf("a relay of another cluster: %v", err)
 	}
 
-	relayed := cluster.WithRelay(t.Context(), relay)
+	relayed := live.WithRelay(t.Context(), relay)
 	config, err := machineAPI.Config(relayed, b, node)
 	if err == nil {
 		network := cluster.Network{CIDR: "10.11.0.0/24", AdminCIDRs: []string{"127.0.0.0/8"}}

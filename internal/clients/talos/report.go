@@ -14,13 +14,13 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // Report reads what people look at when a node does not work. Errors as of Machines.Probe; they come with what was read.
-func (Machines) Report(ctx context.Context, bundle secrets.Value, address string) (cluster.MachineReport, error) {
-	return askNode(ctx, bundle, address, func(n *Node) (out cluster.MachineReport, err error) {
+func (Machines) Report(ctx context.Context, bundle secrets.Value, address string) (live.MachineReport, error) {
+	return askNode(ctx, bundle, address, func(n *Node) (out live.MachineReport, err error) {
 		if out.Version, err = n.Version(ctx); err != nil {
 			return out, err
 		}
@@ -32,13 +32,13 @@ func (Machines) Report(ctx context.Context, bundle secrets.Value, address string
 		if out.Services, err = n.Services(ctx); err != nil {
 			return out, err
 		}
-		slices.SortFunc(out.Services, func(a, b cluster.TalosService) int { return strings.Compare(a.ID, b.ID) })
+		slices.SortFunc(out.Services, func(a, b live.TalosService) int { return strings.Compare(a.ID, b.ID) })
 		var unread error // Talos fails for all file systems if one of a pod is broken
 		out.Mounts, unread = n.mounts(ctx)
 		disks, err := listResources[*block.Disk](ctx, n.system, "read the disks")
 		for _, d := range disks {
 			if spec := d.TypedSpec(); spec.Size > 0 && !notHardware.MatchString(d.Metadata().ID()) {
-				out.Disks = append(out.Disks, cluster.NodeDisk{Path: spec.DevPath, Model: spec.Model, Bytes: int64(min(spec.Size, 1<<62))})
+				out.Disks = append(out.Disks, live.NodeDisk{Path: spec.DevPath, Model: spec.Model, Bytes: int64(min(spec.Size, 1<<62))})
 			}
 		}
 		return out, cmp.Or(unread, err)
@@ -46,7 +46,7 @@ func (Machines) Report(ctx context.Context, bundle secrets.Value, address string
 }
 
 // mounts has each device once, with the first place at which it is mounted.
-func (n *system) mounts(ctx context.Context) (out []cluster.NodeMount, err error) {
+func (n *system) mounts(ctx context.Context) (out []live.NodeMount, err error) {
 	resp, err := call(ctx, n, "read the file systems", repeatable, readTimeout, func(ctx context.Context) (*machine.MountsResponse, error) {
 		return n.api.MachineClient.Mounts(ctx, &emptypb.Empty{})
 	})
@@ -54,8 +54,8 @@ func (n *system) mounts(ctx context.Context) (out []cluster.NodeMount, err error
 		for _, s := range m.GetStats() {
 			device, at := s.GetFilesystem(), s.GetMountedOn()
 			if isBelow(device, "/dev") && !strings.HasPrefix(device, "/dev/loop") && !isBelow(at, "/var/lib/kubelet") && s.GetSize() > 0 &&
-				!slices.ContainsFunc(out, func(o cluster.NodeMount) bool { return o.Device == device }) {
-				out = append(out, cluster.NodeMount{
+				!slices.ContainsFunc(out, func(o live.NodeMount) bool { return o.Device == device }) {
+				out = append(out, live.NodeMount{
 					Device: device, Path: at, Bytes: int64(min(s.GetSize(), 1<<62)), FreeBytes: int64(min(s.GetAvailable(), 1<<62)),
 				})
 			}

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 // are returned as they are.
 func (n *etcd) EtcdSnapshot(ctx context.Context, to io.Writer) error {
 	const op = "take a snapshot of etcd"
-	sum := cluster.NewSnapshotChecksum()
+	sum := live.NewSnapshotChecksum()
 	out := io.MultiWriter(sum, to)
 	err := receive(ctx, n.system, op, repeatable, stallTimeout,
 		func(ctx context.Context) (grpc.ServerStreamingClient[common.Data], error) {
@@ -83,7 +83,7 @@ func (n *etcd) uploadSnapshot(ctx context.Context, from io.Reader) error {
 	if err != nil {
 		return failed(err)
 	}
-	sum := cluster.NewSnapshotChecksum()
+	sum := live.NewSnapshotChecksum()
 	buf := make([]byte, snapshotChunk)
 	for {
 		size, readErr := io.ReadFull(from, buf)

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
@@ -37,7 +38,7 @@ func TestFacts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			images := cluster.Images{
+			images := live.Images{
 				Kubelet: got.Kubelet, APIServer: got.APIServer, ControllerManager: got.ControllerManager, Scheduler: got.Scheduler,
 				Proxy: want.Proxy,
 			}
@@ -76,7 +77,7 @@ func TestInstallAndReboot(t *testing.T) {
 				return func(n *talos.Node) error { _, err := n.Install(t.Context(), image, "", note); return err }
 			}
 			pull := func(image string) func(*talos.Node) error {
-				return func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, note) }
+				return func(n *talos.Node) error { return n.Pull(t.Context(), image, live.SystemImage, note) }
 			}
 
 			m.refused(0, "pull of no image", fault.Invalid, "", pull("factory.talos.dev/nothing"))
@@ -87,7 +88,7 @@ func TestInstallAndReboot(t *testing.T) {
 			m.must(0, "pull", pull(image))
 			m.must(0, "pull again", pull(image))
 			m.must(0, "pull for Kubernetes", func(n *talos.Node) error {
-				return n.Pull(t.Context(), "registry.k8s.io/kube-apiserver:v1.36.3", cluster.KubernetesImage, nil)
+				return n.Pull(t.Context(), "registry.k8s.io/kube-apiserver:v1.36.3", live.KubernetesImage, nil)
 			})
 			tooNew := installer(newSchematic, "v1.18.0")
 			m.must(0, "pull", pull(tooNew))
@@ -106,8 +107,8 @@ func TestInstallAndReboot(t *testing.T) {
 				t.Errorf("progress: %q", lines)
 			}
 			m.must(0, "install again", install(image))
-			m.must(0, "reboot", func(n *talos.Node) error { return n.Reboot(t.Context(), cluster.RebootDefault) })
-			after := m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.BootID != before.BootID })
+			m.must(0, "reboot", func(n *talos.Node) error { return n.Reboot(t.Context(), live.RebootDefault) })
+			after := m.awaitReady(0, func(f live.NodeFacts) bool { return f.BootID != before.BootID })
 			if after.Version != "v1.14.1" || after.Schematic != newSchematic {
 				t.Errorf("after the reboot: %s %s", after.Version, after.Schematic)
 			}
@@ -120,17 +121,17 @@ func TestInstallAndReboot(t *testing.T) {
 			m.must(0, "pull", pull(other))
 			m.must(0, "install", install(other))
 			m.nodes[0].Inject(talosnode.Faults{BootOldSlot: true})
-			m.must(0, "reboot", func(n *talos.Node) error { return n.Reboot(t.Context(), cluster.RebootPowerCycle) })
-			fell := m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.BootID != after.BootID })
+			m.must(0, "reboot", func(n *talos.Node) error { return n.Reboot(t.Context(), live.RebootPowerCycle) })
+			fell := m.awaitReady(0, func(f live.NodeFacts) bool { return f.BootID != after.BootID })
 			if fell.Schematic != newSchematic {
 				t.Errorf("the silent fall-back shows schematic %s", fell.Schematic)
 			}
 
 			m.must(0, "install", install(other))
-			m.must(0, "reboot", func(n *talos.Node) error { return n.Reboot(t.Context(), cluster.RebootDefault) })
-			third := m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.Schematic == oldSchematic })
+			m.must(0, "reboot", func(n *talos.Node) error { return n.Reboot(t.Context(), live.RebootDefault) })
+			third := m.awaitReady(0, func(f live.NodeFacts) bool { return f.Schematic == oldSchematic })
 			m.must(0, "rollback", func(n *talos.Node) error { return n.Rollback(t.Context()) })
-			back := m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.BootID != third.BootID })
+			back := m.awaitReady(0, func(f live.NodeFacts) bool { return f.BootID != third.BootID })
 			if back.Version != "v1.14.1" || back.Schematic != newSchematic {
 				t.Errorf("rolled back to %s %s", back.Version, back.Schematic)
 			}
@@ -147,7 +148,7 @@ func TestUpgradeBefore113(t *testing.T) {
 		return func(n *talos.Node) error { return n.UpgradeWhole(t.Context(), image) }
 	}
 	before := m.facts(0)
-	m.must(0, "old pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, nil) })
+	m.must(0, "old pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, live.SystemImage, nil) })
 	m.refused(0, "install the new way", fault.Invalid, "", func(n *talos.Node) error { _, err := n.Install(t.Context(), image, "", nil); return err })
 	m.refused(0, "two members", fault.Unsafe, "2 members", upgrade(image))
 	m.boot("v1.12.8")
@@ -155,7 +156,7 @@ func TestUpgradeBefore113(t *testing.T) {
 	// Old Talos gives this no code: surely not begun, whatever the reason.
 	m.refused(0, "no installer", fault.Unavailable, "validating installer image", upgrade("registry.k8s.io/pause:3.10"))
 	m.must(0, "upgrade", upgrade(image))
-	after := m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.BootID != before.BootID })
+	after := m.awaitReady(0, func(f live.NodeFacts) bool { return f.BootID != before.BootID })
 	if after.Version != "v1.13.5" || after.Schematic != newSchematic {
 		t.Errorf("after the upgrade: %s %s", after.Version, after.Schematic)
 	}
@@ -169,7 +170,7 @@ func TestApply(t *testing.T) {
 			r.Patches = []cluster.Patch{{Field: "spec.talos.patches[0]", Body: []byte(body)}}
 		}
 	}
-	live := patched("machine:\n  sysctls:\n    vm.max_map_count: \"262144\"\n")
+	atOnce := patched("machine:\n  sysctls:\n    vm.max_map_count: \"262144\"\n")
 	// Talos 1.13 takes this with a reboot only, and shows the change when it
 	// refuses.
 	deep := patched("machine:\n  env:\n    TOKEN: s3cr3t\n")
@@ -187,28 +188,28 @@ func TestApply(t *testing.T) {
 				return d
 			}
 			m.must(0, "apply the same", apply(m.config(0), false))
-			m.must(0, "apply", apply(m.config(0, live), false))
-			if got := m.facts(0).ConfigSHA256; got != digest(m.config(0, live)) {
+			m.must(0, "apply", apply(m.config(0, atOnce), false))
+			if got := m.facts(0).ConfigSHA256; got != digest(m.config(0, atOnce)) {
 				t.Error("the applied config is not the running one")
 			}
-			compressed := func(r *machineconfig.RenderRequest) { live(r); r.Gzip = true }
+			compressed := func(r *machineconfig.RenderRequest) { atOnce(r); r.Gzip = true }
 			m.must(0, "apply compressed", apply(m.config(0, compressed), false))
 
 			try := func(back time.Duration) func(*talos.Node) error {
 				return func(n *talos.Node) error { return n.Try(t.Context(), m.config(0), back) }
 			}
 			runs := func(want secrets.Value) {
-				m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.ConfigSHA256 == digest(want) })
+				m.awaitReady(0, func(f live.NodeFacts) bool { return f.ConfigSHA256 == digest(want) })
 			}
 			m.must(0, "try", try(1000*time.Hour))
 			runs(m.config(0))
-			m.must(0, "back by hand", apply(m.config(0, live), false))
+			m.must(0, "back by hand", apply(m.config(0, atOnce), false))
 			m.must(0, "try for a moment", try(time.Millisecond))
-			runs(m.config(0, live)) // it has gone back
+			runs(m.config(0, atOnce)) // it has gone back
 
 			m.nodes[0].Inject(talosnode.Faults{LoseApplyResponse: true})
 			m.refused(0, "answer lost", fault.Unavailable, "", apply(m.config(0), false))
-			if got := m.awaitReady(0, func(cluster.NodeFacts) bool { return true }).ConfigSHA256; got != digest(m.config(0)) {
+			if got := m.awaitReady(0, func(live.NodeFacts) bool { return true }).ConfigSHA256; got != digest(m.config(0)) {
 				t.Error("the config whose answer was lost does not run")
 			}
 
@@ -235,8 +236,8 @@ func TestApply(t *testing.T) {
 				t.Error("the running config has not replaced the staged one")
 			}
 			m.must(0, "stage again", apply(m.config(0, deep), true))
-			m.must(0, "reboot", func(n *talos.Node) error { return n.Reboot(t.Context(), cluster.RebootDefault) })
-			after := m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.BootID != before.BootID })
+			m.must(0, "reboot", func(n *talos.Node) error { return n.Reboot(t.Context(), live.RebootDefault) })
+			after := m.awaitReady(0, func(f live.NodeFacts) bool { return f.BootID != before.BootID })
 			if after.ConfigSHA256 != digest(m.config(0, deep)) {
 				t.Error("the staged config is not in effect after the reboot")
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -179,15 +180,15 @@ func (r *rack) call(address string, f func(*host) error) (err error) {
 	return err
 }
 
-func (r *rack) Hardware(_ context.Context, bundle secrets.Value, address string) (out cluster.Hardware, err error) {
+func (r *rack) Hardware(_ context.Context, bundle secrets.Value, address string) (out live.Hardware, err error) {
 	err = r.call(address, func(h *host) error {
 		if h.configured && bundle.Empty() {
 			return fault.New(fault.Unauthorized, "read "+address, "it is a node")
 		}
-		out = cluster.Hardware{
+		out = live.Hardware{
 			Maintenance: !h.configured, Version: rackTalos, Platform: "metal", Arch: "amd64", Stage: "maintenance",
-			Links: []cluster.Link{{Name: "eth0", MAC: h.mac, Addresses: []netip.Prefix{netip.MustParsePrefix(address + "/24")}}},
-			Disks: []cluster.Disk{{Device: "/dev/sda", Bytes: 50 << 30, Serial: "A", System: h.installed}},
+			Links: []live.Link{{Name: "eth0", MAC: h.mac, Addresses: []netip.Prefix{netip.MustParsePrefix(address + "/24")}}},
+			Disks: []live.Disk{{Device: "/dev/sda", Bytes: 50 << 30, Serial: "A", System: h.installed}},
 		}
 		if h.configured {
 			out.Stage, out.BootID = "running", fmt.Sprint(h.boots)

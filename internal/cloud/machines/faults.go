@@ -6,11 +6,12 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 )
 
 // Faults implements cloud.Pool. It uses the pool of the record, since that of a group may be older.
-func (p *Provider) Faults(ctx context.Context, of cluster.Ref, nodes []string) (map[string][]cluster.MachineFault, error) {
+func (p *Provider) Faults(ctx context.Context, of cluster.Ref, nodes []string) (map[string][]live.MachineFault, error) {
 	all, err := p.owned(ctx, cloud.Owner{Cluster: of})
 	if err != nil {
 		return nil, err
@@ -32,7 +33,7 @@ func (p *Provider) Faults(ctx context.Context, of cluster.Ref, nodes []string) (
 	for _, c := range claims {
 		addresses = append(addresses, c.Use.Address)
 	}
-	out := map[string][]cluster.MachineFault{}
+	out := map[string][]live.MachineFault{}
 	for i, s := range p.look(ctx, bundle, addresses) {
 		c, isSeen := claims[i], func(o cluster.Claim) bool { return s.is(o.Identity) }
 		// Another node may have got its address, and have a disk with the same bus path.

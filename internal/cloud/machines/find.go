@@ -11,13 +11,14 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // sighting is what has answered at an address.
 type sighting struct {
 	address  string
-	hardware cluster.Hardware
+	hardware live.Hardware
 	err      error
 	at       time.Time
 }
@@ -25,7 +26,7 @@ type sighting struct {
 func (s sighting) is(i cluster.Identity) bool { return s.err == nil && s.hardware.Is(i) }
 
 func (s sighting) hasSystemDiskOf(c cluster.Claim) bool {
-	return s.err == nil && slices.ContainsFunc(s.hardware.DisksWith(c.Use.Disk), func(d cluster.Disk) bool { return d.System })
+	return s.err == nil && slices.ContainsFunc(s.hardware.DisksWith(c.Use.Disk), func(d live.Disk) bool { return d.System })
 }
 
 // instead says what answers in the place of a machine.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -18,13 +19,13 @@ type slowNode struct {
 	reads atomic.Int32
 }
 
-func (n *slowNode) Hardware(ctx context.Context, _ secrets.Value, _ string) (cluster.Hardware, error) {
+func (n *slowNode) Hardware(ctx context.Context, _ secrets.Value, _ string) (live.Hardware, error) {
 	n.reads.Add(1)
 	select {
 	case <-time.After(30 * time.Second):
-		return cluster.Hardware{Links: []cluster.Link{{MAC: n.mac}}}, nil
+		return live.Hardware{Links: []live.Link{{MAC: n.mac}}}, nil
 	case <-ctx.Done():
-		return cluster.Hardware{}, ctx.Err()
+		return live.Hardware{}, ctx.Err()
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -80,12 +81,12 @@ const (
 	stageRunning = "running"
 )
 
-func isInstalled(h cluster.Hardware) bool {
-	return slices.ContainsFunc(h.Disks, func(d cluster.Disk) bool { return d.System })
+func isInstalled(h live.Hardware) bool {
+	return slices.ContainsFunc(h.Disks, func(d live.Disk) bool { return d.System })
 }
 
 // isUp reports whether a node is neither being installed nor about to stop. A control plane without etcd stays in the stage booting.
-func isUp(h cluster.Hardware) bool {
+func isUp(h live.Hardware) bool {
 	return isInstalled(h) && (h.Stage == stageBooting || h.Stage == stageRunning)
 }
 
@@ -188,7 +189,7 @@ func (i *installation) nodeRecord(pool cluster.Pool) cluster.NodeRecord {
 	}
 	link, _, ok := h.LinkIn(i.Target.Subnet)
 	if !ok { // its patches give it the address
-		link = h.Links[slices.IndexFunc(h.Links, func(l cluster.Link) bool { return l.MAC == i.claim.MAC })]
+		link = h.Links[slices.IndexFunc(h.Links, func(l live.Link) bool { return l.MAC == i.claim.MAC })]
 	}
 	out.Link, out.LinkMAC = link.Name, link.MAC
 	if entry, _ := pool.Named(i.claim.Name); entry.StaticAddress == "" && !hasAddress(h, i.seen.address) {
@@ -197,7 +198,7 @@ func (i *installation) nodeRecord(pool cluster.Pool) cluster.NodeRecord {
 	return out
 }
 
-func hasAddress(h cluster.Hardware, address string) bool {
+func hasAddress(h live.Hardware, address string) bool {
 	a, err := netip.ParseAddr(address)
 	if err != nil {
 		return false
@@ -221,7 +222,7 @@ func (i *installation) upgrade(ctx context.Context) (string, error) {
 		return waits, err
 	}
 	i.claim = noted
-	if err := i.nodes.Pull(ctx, i.bundle, address, image, cluster.SystemImage, func(string) {}); err != nil {
+	if err := i.nodes.Pull(ctx, i.bundle, address, image, live.SystemImage, func(string) {}); err != nil {
 		return waits, err
 	}
 	if _, err := i.nodes.Install(ctx, i.bundle, address, image, boot, func(string) {}); err != nil {
@@ -236,7 +237,7 @@ func (i *installation) upgrade(ctx context.Context) (string, error) {
 	if i.claim, err = i.store.PutClaim(ctx, i.claim); err != nil {
 		return waits, err
 	}
-	return waits, unlessUnanswered(i.nodes.Reboot(ctx, i.bundle, address, cluster.RebootDefault))
+	return waits, unlessUnanswered(i.nodes.Reboot(ctx, i.bundle, address, live.RebootDefault))
 }
 
 // unlessUnanswered drops the error of a call whose effect the next step sees.

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -37,12 +38,12 @@ type Store interface {
 
 // Nodes calls the machine API. The methods are those of talos.Machines.
 type Nodes interface {
-	Hardware(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error)
+	Hardware(ctx context.Context, bundle secrets.Value, address string) (live.Hardware, error)
 	Configure(ctx context.Context, address, fingerprint string, config secrets.Value) error
 	Reset(ctx context.Context, bundle secrets.Value, address, bootID string, also ...string) error
-	Pull(ctx context.Context, bundle secrets.Value, address, image string, space cluster.ImageSpace, progress func(string)) error
-	Install(ctx context.Context, bundle secrets.Value, address, image, bootID string, progress func(string)) (cluster.Installation, error)
-	Reboot(ctx context.Context, bundle secrets.Value, address string, mode cluster.RebootMode) error
+	Pull(ctx context.Context, bundle secrets.Value, address, image string, space live.ImageSpace, progress func(string)) error
+	Install(ctx context.Context, bundle secrets.Value, address, image, bootID string, progress func(string)) (live.Installation, error)
+	Reboot(ctx context.Context, bundle secrets.Value, address string, mode live.RebootMode) error
 	Apply(ctx context.Context, bundle secrets.Value, address string, config secrets.Value, staged bool) error
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -123,7 +124,7 @@ func (p *Provider) reset(ctx context.Context, bundle secrets.Value, c cluster.Cl
 	if isInstalled(h) {
 		err = p.nodes.Reset(ctx, bundle, seen.address, h.BootID, verdict.Wipe...)
 	} else { // Talos 1.14 repeats a failed installation for ever, and has the config only in its memory
-		err = p.nodes.Reboot(ctx, bundle, seen.address, cluster.RebootDefault)
+		err = p.nodes.Reboot(ctx, bundle, seen.address, live.RebootDefault)
 	}
 	if unlessUnanswered(err) != nil {
 		return out, fault.New(fault.Unavailable, "reset "+c.Name, "%s", fault.MessageOf(err))

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 )
 
@@ -88,7 +89,7 @@ func newClaim(c poolplan.Candidate, s cloud.MachineSpec) cluster.Claim {
 	return out
 }
 
-func macsOf(h cluster.Hardware) (out []string) {
+func macsOf(h live.Hardware) (out []string) {
 	for _, l := range h.Links {
 		if l.MAC != "" {
 			out = append(out, l.MAC)

@@ -2,12 +2,11 @@ package cluster
 
 import (
 	"cmp"
-	"maps"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // Addon is a Helm release that belongs to the cluster. The worker installs and upgrades it, waits until its
@@ -123,11 +122,6 @@ type ReleaseOptions struct {
 	Coming []string
 	// Behind says that the cluster may lack what an earlier Ichor has applied, as after a restore of etcd. It is applied when it is adopted.
 	Behind bool
-}
-
-// ReleaseChange is a change of a release itself.
-func ReleaseChange(name, namespace, change string) ObjectChange {
-	return ObjectChange{Kind: "Helm release", Namespace: namespace, Name: name, Change: change}
 }
 
 // RenderedChart is the result of a chart.
@@ -248,9 +242,9 @@ func (s Spec) normaliseAddons() []Addon {
 func (s *Spec) addonSources() []NamedSource {
 	var out []NamedSource
 	for i := range s.Addons {
-		a, field := &s.Addons[i], Indexed("spec.addons", i)
+		a, field := &s.Addons[i], input.Indexed("spec.addons", i)
 		for j := range a.Values {
-			out = append(out, NamedSource{Field: Indexed(field+".values", j), Chart: true, Source: &a.Values[j]})
+			out = append(out, NamedSource{Field: input.Indexed(field+".values", j), Chart: true, Source: &a.Values[j]})
 		}
 		if a.Rendered.Archive != (Source{}) {
 			out = append(out, NamedSource{Field: field + ".rendered.archive", Chart: true, Archive: true, Source: &a.Rendered.Archive})
@@ -260,70 +254,6 @@ func (s *Spec) addonSources() []NamedSource {
 		}
 	}
 	return out
-}
-
-// maxRelease is how long the name of a release may be: charts add suffixes to it.
-const maxRelease = 53
-
-func (s Spec) validateAddons(p *Problems) {
-	seen, labels := map[string]int{}, map[string]int{}
-	for i, a := range s.Addons {
-		field := Indexed("spec.addons", i)
-		if a.Preset != "" { // its settings are checked in their place
-			validateSources(field+".values", a.Values, p)
-			continue
-		}
-		CheckName(p, "spec.addons", i, a.Name, maxRelease, seen)
-		a.Chart.validate(field+".chart", a.Rendered.From != "", p)
-		if why := BadLabel(a.Namespace, 63); why != "" {
-			p.Add(field+".namespace", "%s", why)
-		}
-		for _, key := range slices.Sorted(maps.Keys(a.NamespaceLabels)) {
-			if why := cmp.Or(badQualifiedName(key), badLabelValue(a.NamespaceLabels[key])); why != "" {
-				p.Add(JoinField(field+".namespaceLabels", key), "%s", why)
-			}
-		}
-		if other, ok := labels[a.Namespace]; ok && !maps.Equal(s.Addons[other].NamespaceLabels, a.NamespaceLabels) {
-			p.Add(field+".namespaceLabels", "must be the same as those of spec.addons[%d], which has the same namespace", other)
-		}
-		labels[a.Namespace] = i
-		validateSources(field+".values", a.Values, p)
-	}
-}
-
-// validate checks how a chart is named. A rendered one is not fetched again until it changes.
-func (c Chart) validate(field string, rendered bool, p *Problems) {
-	switch {
-	case c.File != "" && c.Repository != "":
-		p.Add(field, "takes either repository or file, not both")
-	case c.File == "" && c.Repository == "" && !rendered:
-		p.Add(field, "needs repository, name and version, or file")
-	case c.Repository != "":
-		for _, f := range []struct{ name, value, example string }{{"name", c.Name, "cilium"}, {"version", c.Version, "1.19.6"}} {
-			if f.value == "" {
-				p.Add(field+"."+f.name, "is required, for example %s", f.example)
-			}
-		}
-		if why := badChartURL(c.Repository, c.SHA256 != ""); why != "" {
-			p.Add(field+".repository", "%s", why)
-		}
-	}
-	if c.SHA256 != "" && !hex64.MatchString(c.SHA256) {
-		p.Add(field+".sha256", "must be 64 lower-case hexadecimal digits")
-	}
-}
-
-// badChartURL says why the URL of a chart repository is not accepted. It never repeats the URL.
-func badChartURL(s string, pinned bool) string {
-	u, err := url.Parse(s)
-	if err == nil && u.Scheme == "oci" {
-		u.Scheme = "https"
-		s = u.String()
-	}
-	if why := badURL(s, pinned); why != "" {
-		return strings.Replace(why, "must use https", "must use https or oci", 1)
-	}
-	return ""
 }
 
 // ObjectProblem is an object that is not healthy.

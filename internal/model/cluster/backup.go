@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"net/url"
 	"reflect"
 	"slices"
 	"strings"
@@ -43,8 +42,6 @@ const (
 	DefaultBackupInterval = time.Hour
 	// DefaultAfterDelete is how long backups outlive their cluster.
 	DefaultAfterDelete = 30 * 24 * time.Hour
-	// maxKept limits each number of BackupKeep.
-	maxKept = 1000
 )
 
 // DefaultBackupKeep are the numbers of Gardener.
@@ -111,41 +108,6 @@ func (b *Backup) normalise() *Backup {
 		out.AfterDelete = new(*b.AfterDelete)
 	}
 	return &out
-}
-
-func (b *Backup) validate(p *Problems) {
-	const field = "spec.backup"
-	if b == nil {
-		return
-	}
-	if b.Every != 0 && time.Duration(b.Every) < MinBackupInterval {
-		p.Add(field+".every", "must be at least %s", MinBackupInterval)
-	}
-	if b.Off && b.Every != 0 {
-		p.Add(field+".every", "cannot be combined with off")
-	}
-	if k := b.Keep; k != nil {
-		for _, n := range []struct {
-			name  string
-			value int
-		}{{"hourly", k.Hourly}, {"daily", k.Daily}, {"weekly", k.Weekly}} {
-			if n.value < 0 || n.value > maxKept {
-				p.Add(field+".keep."+n.name, "must be between 0 and %d", maxKept)
-			}
-		}
-	}
-	if b.AfterDelete != nil && *b.AfterDelete < 0 {
-		p.Add(field+".afterDelete", "must not be negative")
-	}
-	if b.Where != "" {
-		// The URL is not repeated: it may contain a token.
-		switch u, err := url.Parse(b.Where); {
-		case err != nil || u.Scheme == "" || u.Host == "" && u.Path == "":
-			p.Add(field+".where", "must be the URL of a store, such as s3://bucket?region=… or file:///path")
-		case u.User != nil:
-			p.Add(field+".where", "must not contain credentials")
-		}
-	}
 }
 
 // StoredBackup is a backup of etcd in a store.
@@ -270,4 +232,21 @@ func (b StoredBackup) TakenBy() time.Time {
 		return b.At
 	}
 	return b.At.Add(time.Hour)
+}
+
+// Survivors are the worker nodes that existed when etcd was last restored. Their disks may have local volumes that are newer than the
+// backup, and that etcd therefore lacks. Only a person can tell, so they count as nodes with local volumes until one says otherwise.
+type Survivors struct {
+	// Since is when they were noted; zero for a cluster that was never restored, or by a release that noted none.
+	Since time.Time `json:"since,omitzero"`
+	// Nodes are sorted names. Some of their machines may have been deleted since.
+	Nodes []string `json:"nodes,omitempty"`
+}
+
+// Has reports whether a node is one of them.
+func (s Survivors) Has(node string) bool { return slices.Contains(s.Nodes, node) }
+
+// ProtectsSurvivor reports whether a node of a group is kept from automatic deletion because it has survived a restore.
+func (r Record) ProtectsSurvivor(group, node string) bool {
+	return r.Survivors.Has(node) && !r.DrainOf(group).DeleteLocalVolumes
 }

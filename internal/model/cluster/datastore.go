@@ -1,9 +1,6 @@
 package cluster
 
-import (
-	"regexp"
-	"time"
-)
+import "time"
 
 // Values of Spec.Datastore beside the default: PostgreSQL, and a file on the control plane with a replica in a bucket.
 const (
@@ -60,56 +57,6 @@ func (s Spec) HasReplica() bool { return datastores[s.Datastore].replica }
 
 // AddsControlPlanes reports whether a control plane can join beside another. Otherwise only a restore replaces it.
 func (s Spec) AddsControlPlanes() bool { return !datastores[s.Datastore].oneControlPlane }
-
-// imageReference is the grammar of distribution/reference, with a required tag or digest.
-var imageReference = regexp.MustCompile(
-	`^(?:[A-Za-z0-9.-]+(?::[0-9]+)?/)?[a-z0-9]+(?:[._/-]+[a-z0-9]+)*(?::\w[\w.-]{0,127}|(?::\w[\w.-]{0,127})?@sha256:[0-9a-f]{64})$`)
-
-func (s Spec) validateDatastore(p *Problems) {
-	switch {
-	case s.Datastore != "" && s.Datastore != DefaultDatastore && !s.RunsKine():
-		p.Add("spec.datastore", "must be etcd, kine or sqlite; see %s", DatastoreChoice)
-		return
-	case !s.RunsKine():
-		if s.Kine != (Kine{}) {
-			p.Add("spec.kine", "has no effect with etcd; write datastore: kine or sqlite, or remove it")
-		}
-		return
-	case s.Talos.IsPlain():
-		p.Add("spec.datastore", "must be etcd for an imported cluster; see %s", DatastoreGuide)
-	}
-	if s.ControlPlane.Replicas > 1 && !s.AddsControlPlanes() {
-		p.Add("spec.controlPlane.replicas", "must be 1 with the datastore %s, whose database is on the control plane; see %s", s.Datastore, DatastoreChoice)
-	}
-	if s.Kine.URL == "" {
-		p.Add(KineURLField, "is required for kine: a reference such as env:DATABASE_URL, never the URL itself")
-	}
-	if !imageReference.MatchString(s.Kine.Image) {
-		p.Add("spec.kine.image", "must be the image ichor-kine in your registry, with a tag or digest, such as registry.example.com/ichor-kine:v1; see %s",
-			DatastoreGuide)
-	}
-}
-
-// DatabaseState is what a PostgreSQL database has of a cluster.
-type DatabaseState struct {
-	// Address is HOST:PORT/DATABASE.
-	Address string `json:"address"`
-	// Owner is the cluster that the table ichor_cluster names; zero if there is none.
-	Owner Ref `json:"owner,omitzero"`
-	// Objects says that the table kine exists.
-	Objects bool `json:"objects,omitempty"`
-	// Emptied says that it exists and has no namespace: it was just created, or its rows were deleted.
-	Emptied bool `json:"emptied,omitempty"`
-	// MayCreate says that the user may create tables, and MayUse that it owns those that exist, as kine needs for its indexes.
-	MayCreate bool `json:"mayCreate,omitempty"`
-	MayUse    bool `json:"mayUse,omitempty"`
-	// Connections is how many the user may open, by the lowest limit of the role, the database and the server.
-	Connections int `json:"connections,omitempty"`
-	// Risks are the settings of the server by which it can lose confirmed writes.
-	Risks []DatabaseRisk `json:"risks,omitempty"`
-	// WentBack is when a control plane last found the database in an earlier state than it had seen; zero for never.
-	WentBack time.Time `json:"wentBack,omitzero"`
-}
 
 // Restoring identifies a restore that replaces the objects in a database, so that all its runs together do that once.
 type Restoring struct {

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 func TestValidateDatastore(t *testing.T) {
@@ -27,7 +28,7 @@ func TestValidateDatastore(t *testing.T) {
 		withImage("registry.example.com/Kine:v1"):                   {"spec.kine.image"},
 	} {
 		var got []string
-		for _, p := range decoded(t, minimal+"  "+text+"\n").Validate() {
+		for _, p := range validate.Cluster(decoded(t, minimal+"  "+text+"\n")) {
 			got = append(got, p.Field)
 		}
 		if diff := cmp.Diff(want, got); diff != "" {

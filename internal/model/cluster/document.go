@@ -4,14 +4,16 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // CanonicalBody returns a manifest or a config patch in the form over which its digest is computed: that
 // of Text, so that line ends and byte-order marks do not change the digest. known reports whether a
 // digest is pinned, or belongs to an existing cluster. If it knows that of the same text with other line
 // ends or with a mark, that form is returned.
-func CanonicalBody(raw []byte, known func(sha256 string) bool) ([]byte, *Problem) {
-	text, bad := Text(raw)
+func CanonicalBody(raw []byte, known func(sha256 string) bool) ([]byte, *input.Problem) {
+	text, bad := input.Text(raw)
 	if bad != nil {
 		return raw, bad
 	}

@@ -1,6 +1,9 @@
 package cluster
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // Gate is a health check of the user's own: a CEL expression over Kubernetes
 // objects, an HTTP request, or a Prometheus query.
@@ -42,8 +45,8 @@ type PrometheusGate struct {
 	Max *float64 `json:"max,omitempty"`
 }
 
-// prometheusQueryPath is that of instant queries in Prometheus' HTTP API.
-const prometheusQueryPath = "/api/v1/query"
+// PrometheusQueryPath is that of instant queries in Prometheus' HTTP API.
+const PrometheusQueryPath = "/api/v1/query"
 
 // For returns the gate for the cluster with a name. An expression stays as it is: it may look for a variable named CLUSTER_NAME.
 func (g Gate) For(name string) Gate {
@@ -62,8 +65,11 @@ func (p PrometheusGate) QueryURL() string {
 	if p.URL == "" {
 		return ""
 	}
-	return strings.TrimSuffix(p.URL, "/") + prometheusQueryPath
+	return strings.TrimSuffix(p.URL, "/") + PrometheusQueryPath
 }
+
+// prometheusService matches the namespace, the name with the port, and the path prefix.
+var prometheusService = regexp.MustCompile(`^([a-z0-9][-a-z0-9]*)/([a-z0-9][-a-z0-9]*:[a-z0-9][-a-z0-9]*)((?:/\w[-.\w]*)*)/?$`)
 
 // ProxyPath returns the path at the API server to which the query is sent; empty unless the Service is valid.
 func (p PrometheusGate) ProxyPath() string {
@@ -71,7 +77,7 @@ func (p PrometheusGate) ProxyPath() string {
 	if m == nil {
 		return ""
 	}
-	return "/api/v1/namespaces/" + m[1] + "/services/" + m[2] + "/proxy" + m[3] + prometheusQueryPath
+	return "/api/v1/namespaces/" + m[1] + "/services/" + m[2] + "/proxy" + m[3] + PrometheusQueryPath
 }
 
 // GateState says how the gates of a cluster have answered.

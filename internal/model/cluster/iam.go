@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"cmp"
-	"regexp"
+	"encoding/json"
 	"slices"
 )
 
@@ -45,12 +45,6 @@ const (
 	RolesShared          = "shared"
 )
 
-// Limits of IAM. The first is AWS' default quota for a role; the second keeps records small.
-const (
-	maxPolicies        = 10
-	maxServiceAccounts = 100
-)
-
 // IsSet reports whether a spec has any of these settings.
 func (i IAM) IsSet() bool { return i.Roles != "" || i.Grants() }
 
@@ -75,67 +69,95 @@ func (i IAM) normalise() IAM {
 	return i
 }
 
-var (
-	policyARN   = regexp.MustCompile(`^arn:[a-z-]+:iam::(aws|[0-9]{12}):policy/[\w+=,.@/-]+$`)
-	iamAction   = regexp.MustCompile(`^[a-zA-Z0-9-]+:[a-zA-Z0-9*?]+$`)
-	iamResource = regexp.MustCompile(`^(\*|arn:[^:]+:[^:]+:[^:]*:[^:]*:.+)$`)
+// Roles are those that a cluster has in its cloud account. They may be less than its spec wants.
+type Roles struct {
+	// MayExist and Issuer say that roles of the cluster, and its OIDC issuer, may exist. They are set before the first create.
+	MayExist bool `json:"made,omitempty"`
+	Issuer   bool `json:"issuer,omitempty"`
+	// Signs says that the cloud trusts the issuer, so that the API servers name it in new tokens. All of them accept it before.
+	Signs bool `json:"signs,omitempty"`
+	// Machines is MachinesOwn or MachinesControlPlanes; empty if all machines have the worker's roles.
+	Machines string `json:"machines,omitempty"`
+	// ControlPlanes is the role of control planes, if Machines is set and it is known. The cluster needs no policy on another shared role.
+	ControlPlanes string `json:"controlPlanes,omitempty"`
+	// Web is how pods assume a role; zero if they cannot.
+	Web  WebIdentity `json:"web,omitzero"`
+	Pods []PodRole   `json:"pods,omitempty"`
+	// Claiming says that volumes may lack the tag by which the cluster's own roles reach them.
+	Claiming bool `json:"claiming,omitempty"`
+	// Lacks says why the cluster has less than its spec wants, and what to do.
+	Lacks string `json:"lacks,omitempty"`
+}
+
+// Values of Roles.Machines.
+const (
+	// MachinesOwn have roles of their cluster.
+	MachinesOwn = "own"
+	// MachinesControlPlanes have the worker's roles, except that worker nodes never have that of control planes.
+	MachinesControlPlanes = "controlPlanes"
 )
 
-func (i IAM) validate(p *Problems) {
-	switch {
-	case i.Roles != "" && i.Roles != RolesShared && !i.WantsOwn():
-		p.Add("spec.iam.roles", "must be serviceAccounts, controlPlanes or shared")
-	case len(i.ServiceAccounts) > 0 && cmp.Or(i.Roles, RolesServiceAccounts) != RolesServiceAccounts:
-		p.Add("spec.iam.serviceAccounts", "need the cluster's OIDC issuer; remove spec.iam.roles")
-	case len(i.NodePolicies) > 0 && i.Roles == RolesShared:
-		p.Add("spec.iam.nodePolicies", "would also reach other clusters through shared roles; remove spec.iam.roles")
-	case len(i.ServiceAccounts) > maxServiceAccounts:
-		p.Add("spec.iam.serviceAccounts", "has %d entries, and the limit is %d", len(i.ServiceAccounts), maxServiceAccounts)
-	}
-	validatePolicies("spec.iam.nodePolicies", i.NodePolicies, p)
-	seen := map[string]bool{}
-	for n, s := range i.ServiceAccounts {
-		field := Indexed("spec.iam.serviceAccounts", n)
-		if seen[s.String()] {
-			p.Add(field, "names %s again; give it one entry", s)
-		}
-		seen[s.String()] = true
-		s.validate(field, p)
-	}
+// WebIdentity is what the cloud's SDKs need in a pod to exchange a token of its service account for a role.
+type WebIdentity struct {
+	Issuer   string `json:"issuer"`
+	Audience string `json:"audience"`
+	// Volume has the token, as the file "token" in Folder.
+	Volume string `json:"volume"`
+	Folder string `json:"folder"`
+	// RoleVariable gets the role. Env are the other variables.
+	RoleVariable string `json:"roleVariable"`
+	Env          []Tag  `json:"env"`
 }
 
-func (s ServiceAccount) validate(field string, p *Problems) {
-	if why := BadLabel(s.Namespace, 63); why != "" {
-		p.Add(field+".namespace", "%s", why)
-	}
-	if why := badSubdomain(s.Name); why != "" {
-		p.Add(field+".name", "%s", why)
-	}
-	validatePolicies(field+".policies", s.Policies, p)
-	for n, a := range s.Allow {
-		each := func(name string, list []string, form *regexp.Regexp, example string) {
-			at := Indexed(field+".allow", n) + name
-			if len(list) == 0 {
-				p.Add(at, "is required, for example [%s]", example)
-			}
-			for k, text := range list {
-				if !form.MatchString(text) {
-					p.Add(Indexed(at, k), "must have the form of %s", example)
-				}
-			}
-		}
-		each(".actions", a.Actions, iamAction, "s3:GetObject")
-		each(".resources", a.Resources, iamResource, `"arn:aws:s3:::BUCKET/*"`)
-	}
+// PodRole is the role of the pods of a service account.
+type PodRole struct {
+	Namespace string `json:"namespace"`
+	// Name is empty for a controller that has the role of its control plane.
+	Name string `json:"name,omitempty"`
+	Role string `json:"role"`
+	// Addon, Preset and Container are set for the controller of a preset.
+	Addon     string `json:"addon,omitempty"`
+	Preset    string `json:"preset,omitempty"`
+	Container string `json:"container,omitempty"`
+	// Kept says that manifests have taken over the addon's objects. Nothing says when these need the role no more.
+	Kept bool `json:"kept,omitempty"`
 }
 
-func validatePolicies(field string, arns []string, p *Problems) {
-	if len(arns) > maxPolicies {
-		p.Add(field, "has %d entries, and a role takes %d", len(arns), maxPolicies)
+// Needs reports whether a policy on a shared role may reach the cluster's controllers.
+func (r Roles) Needs(role string) bool { return r.ControlPlanes == "" || r.ControlPlanes == role }
+
+// tokenSeconds is the lifetime of the token, which the kubelet renews. A rotation of the service account key waits that long.
+const tokenSeconds = 3600
+
+// TokenVolume returns the pod's volume with the token, and its mount.
+func (w WebIdentity) TokenVolume() (volume, mount map[string]any) {
+	token := map[string]any{"serviceAccountToken": map[string]any{"audience": w.Audience, "expirationSeconds": tokenSeconds, "path": "token"}}
+	return map[string]any{"name": w.Volume, "projected": map[string]any{"sources": []any{token}}},
+		map[string]any{"name": w.Volume, "mountPath": w.Folder, "readOnly": true}
+}
+
+// RoleAnnotation has the role of a controller, so that its pods are replaced when that changes: SDKs keep credentials for an hour.
+const RoleAnnotation = "ichor.dev/role"
+
+// PatchOf returns the strategic merge patch that gives the Deployment of an addon its role, to follow other patches; empty if it has none.
+func (r Roles) PatchOf(addon string) string {
+	i := slices.IndexFunc(r.Pods, func(p PodRole) bool { return p.Addon == addon })
+	if i < 0 {
+		return ""
 	}
-	for n, arn := range arns {
-		if !policyARN.MatchString(arn) {
-			p.Add(Indexed(field, n), "must be the ARN of a managed policy, for example arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess")
+	role := r.Pods[i]
+	template := map[string]any{"metadata": map[string]any{"annotations": map[string]string{RoleAnnotation: role.Role}}}
+	if role.Name != "" {
+		env := []map[string]string{{"name": r.Web.RoleVariable, "value": role.Role}}
+		for _, v := range r.Web.Env {
+			env = append(env, map[string]string{"name": v.Key, "value": v.Value})
 		}
+		volume, mount := r.Web.TokenVolume()
+		container := map[string]any{"name": role.Container, "env": env, "volumeMounts": []any{mount}}
+		template["spec"] = map[string]any{"volumes": []any{volume}, "containers": []any{container}}
 	}
+	patch, _ := json.Marshal(map[string]any{ // it has only strings, numbers and booleans
+		"apiVersion": "apps/v1", "kind": "Deployment", "metadata": map[string]string{"name": "controller"}, "spec": map[string]any{"template": template},
+	})
+	return "\n---\n" + string(patch) + "\n"
 }

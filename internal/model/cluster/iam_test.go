@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 func TestValidateIAM(t *testing.T) {
@@ -22,7 +24,7 @@ func TestValidateIAM(t *testing.T) {
 		"serviceAccounts: [{namespace: '*', name: 'a:b'}]":                                  {at + "[0].namespace", at + "[0].name"},
 	} {
 		var got []string
-		for _, p := range decoded(t, minimal+"  iam: {"+text+"}\n").Validate() {
+		for _, p := range validate.Cluster(decoded(t, minimal+"  iam: {"+text+"}\n")) {
 			got = append(got, p.Field)
 		}
 		if diff := cmp.Diff(want, got); diff != "" {

@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"net"
-	"slices"
-	"strings"
 	"time"
 )
 
@@ -12,25 +10,6 @@ const BasePlain = "plain"
 
 // IsPlain reports whether machine configs begin with Talos' plain ones, to which Ichor adds no settings of its own.
 func (t Talos) IsPlain() bool { return t.Base == BasePlain }
-
-// validateBase corrects the problems of the network by whether Ichor adds its firewall.
-func (s Spec) validateBase(p *Problems) {
-	const admins = "spec.network.adminCIDRs"
-	switch {
-	case s.Talos.Base == "":
-		return
-	case !s.Talos.IsPlain():
-		p.Add("spec.talos.base", "must be plain, as an import writes it, or left out")
-		return
-	case !s.Cloud.HasPool():
-		p.Add("spec.talos.base", "is for imported clusters, which have the provider machines and a pool; remove it")
-		return
-	}
-	*p = slices.DeleteFunc(*p, func(o Problem) bool { return strings.HasPrefix(o.Field, admins) })
-	if len(s.Network.AdminCIDRs) > 0 {
-		p.Add(admins, "has no effect with base: plain, since Ichor adds no firewall; remove it, and use patches with NetworkRuleConfig")
-	}
-}
 
 // Imported says that a cluster ran before Ichor managed it.
 type Imported struct {

@@ -1,9 +1,6 @@
 package cluster
 
-import (
-	"cmp"
-	"slices"
-)
+import "cmp"
 
 // Values of Network.PodMetadata and of ControlPlane.Namespaces. A recorded spec without one is of a cluster that lacks the protection.
 const (
@@ -47,16 +44,4 @@ type PodSecurity struct {
 	Exempt []string
 	// Enforces is false if those without a label are privileged.
 	Enforces bool
-}
-
-func validateIsolation(s Spec, p *Problems) {
-	switch value := s.Network.PodMetadata; {
-	case value != "" && s.Cloud.HasPool():
-		p.Add("spec.network.podMetadata", "has no effect on a pool, whose machines get no config from a metadata service; remove it")
-	case !slices.Contains([]string{"", PodMetadataDeny, PodMetadataAllow}, value):
-		p.Add("spec.network.podMetadata", "must be deny or allow")
-	}
-	if !slices.Contains([]string{"", NamespacesPrivileged, NamespacesAll}, s.ControlPlane.Namespaces) {
-		p.Add("spec.controlPlane.namespaces", "must be privileged or all")
-	}
 }

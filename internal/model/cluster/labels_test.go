@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 func TestLabelsAreValidated(t *testing.T) {
@@ -21,8 +22,8 @@ func TestLabelsAreValidated(t *testing.T) {
 		want   string
 	}{
 		{map[string]string{"env": "prod", "topology.kubernetes.io/region": "Zurich_1", "frozen": "", "long": strings.Repeat("a", 63)}, ""},
-		{numbered(cluster.MaxLabels), ""},
-		{numbered(cluster.MaxLabels + 1), "metadata.labels: has 65 labels; the limit is 64"},
+		{numbered(validate.MaxLabels), ""},
+		{numbered(validate.MaxLabels + 1), "metadata.labels: has 65 labels; the limit is 64"},
 		{map[string]string{"my env": "prod"}, "metadata.labels.my env: must have a name of 1 to 63"},
 		{map[string]string{"": "prod"}, `metadata.labels[""]: must have a name`},
 		{map[string]string{"Example.com/env": "prod"}, `metadata.labels["Example.com/env"]: has a prefix that is not a DNS subdomain`},
@@ -30,7 +31,7 @@ func TestLabelsAreValidated(t *testing.T) {
 		{map[string]string{"env": strings.Repeat("a", 64)}, "metadata.labels.env: has a value that is not a label value"},
 	} {
 		var got []string
-		for _, p := range (cluster.Cluster{Metadata: cluster.Metadata{Name: "demo", Labels: tc.labels}}).Validate() {
+		for _, p := range validate.Cluster((cluster.Cluster{Metadata: cluster.Metadata{Name: "demo", Labels: tc.labels}})) {
 			if strings.HasPrefix(p.Field, "metadata") {
 				got = append(got, p.String())
 			}

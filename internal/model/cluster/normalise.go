@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // Normalise returns a copy of c with all defaults filled in and with sorted sets, so that specs with the
@@ -186,7 +188,7 @@ func (s *Spec) sources() []NamedSource {
 	var out []NamedSource
 	add := func(field string, list []Source, group string, role Role) {
 		for i := range list {
-			out = append(out, NamedSource{Field: Indexed(field, i), Group: group, Role: role, Source: &list[i]})
+			out = append(out, NamedSource{Field: input.Indexed(field, i), Group: group, Role: role, Source: &list[i]})
 		}
 	}
 	if s.Cloud.HasPool() {
@@ -195,10 +197,10 @@ func (s *Spec) sources() []NamedSource {
 	add("spec.talos.patches", s.Talos.Patches, "", "")
 	add("spec.controlPlane.patches", s.ControlPlane.Patches, ControlPlaneGroup, RoleControlPlane)
 	for i := range s.NodeGroups {
-		add(Indexed("spec.nodeGroups", i)+".patches", s.NodeGroups[i].Patches, s.NodeGroups[i].Name, RoleWorker)
+		add(input.Indexed("spec.nodeGroups", i)+".patches", s.NodeGroups[i].Patches, s.NodeGroups[i].Name, RoleWorker)
 	}
 	for i := range s.Manifests {
-		out = append(out, NamedSource{Field: Indexed("spec.manifests", i), Manifest: true, Source: &s.Manifests[i].Source})
+		out = append(out, NamedSource{Field: input.Indexed("spec.manifests", i), Manifest: true, Source: &s.Manifests[i].Source})
 	}
 	return append(out, s.addonSources()...)
 }
@@ -245,7 +247,7 @@ func (n Network) PrivateCIDR() string {
 	return n.CIDR
 }
 
-// canonicalCIDR writes a range in its usual form. A text that is not a range stays as it is; Validate
+// canonicalCIDR writes a range in its usual form. A text that is not a range stays as it is; validation
 // reports it.
 func canonicalCIDR(s string) string {
 	p, err := netip.ParsePrefix(strings.TrimSpace(s))
@@ -273,4 +275,14 @@ func copyMap(in map[string]string) map[string]string {
 		return nil
 	}
 	return maps.Clone(in)
+}
+
+// WithDefaults returns the spec with credentials and with a range for the network that Ichor creates, where it has none. Unlike
+// the defaults of Normalise, these depend on the cloud, and an existing cluster keeps its own.
+func (s Spec) WithDefaults(credentials, cidr string) Spec {
+	s.Cloud.Credentials = cmp.Or(s.Cloud.Credentials, credentials)
+	if s.Network.Existing == nil {
+		s.Network.CIDR = cmp.Or(s.Network.CIDR, cidr)
+	}
+	return s
 }

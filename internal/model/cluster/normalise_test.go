@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 func decoded(t *testing.T, doc string) cluster.Cluster {
@@ -212,10 +213,10 @@ func TestValidateAcceptsValidSpecsAndTheirNormalForm(t *testing.T) {
 				rapid.StringMatching(`[ -~]{0,9}x`).Filter(func(s string) bool { return s[0] != ' ' }), 0, 3).Draw(t, "tags")
 			c.Spec.NodeGroups = append(c.Spec.NodeGroups, g)
 		}
-		if p := c.Validate(); len(p) > 0 {
+		if p := validate.Cluster(c); len(p) > 0 {
 			t.Fatalf("a valid spec has problems: %v", p)
 		}
-		if p := c.Normalise().Validate(); len(p) > 0 {
+		if p := validate.Cluster(c.Normalise()); len(p) > 0 {
 			t.Fatalf("normalising makes problems: %v", p)
 		}
 	})
@@ -228,10 +229,10 @@ func TestMachineNamesFitOneLabel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name, group := label(40).Draw(t, "cluster"), label(30).Draw(t, "group")
 		id := rapid.StringMatching(`[a-z0-9]{5}`).Draw(t, "id")
-		if cluster.BadLabel(name, cluster.MaxClusterName) != "" || cluster.BadLabel(group, cluster.MaxGroupName) != "" {
+		if validate.BadLabel(name, validate.MaxClusterName) != "" || validate.BadLabel(group, validate.MaxGroupName) != "" {
 			return
 		}
-		if m := cluster.MachineName(name, group, id); cluster.BadLabel(m, 63) != "" {
+		if m := cluster.MachineName(name, group, id); validate.BadLabel(m, 63) != "" {
 			t.Fatalf("%q is no DNS label", m)
 		}
 	})

@@ -61,3 +61,11 @@ const (
 
 // NoticesID returns the id of the workflow that sends the notices about a cluster. It runs while one of them stands.
 func NoticesID(name string) string { return "cluster/" + name + "/notices" }
+
+// BehindNotice is the last notice that a cluster is behind.
+type BehindNotice struct {
+	// Keys identify its reasons.
+	Keys []string `json:"keys"`
+	// Since is when it was published; zero once it has been ended.
+	Since time.Time `json:"since,omitzero"`
+}

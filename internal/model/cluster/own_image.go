@@ -207,25 +207,3 @@ func (r Record) InstallerFor(node, image string) string {
 	}
 	return OnPlatform(image, cmp.Or(r.Nodes[node].Platform, r.Nodes[node].Imported.Platform))
 }
-
-// RunningInstaller returns the installer of the system that a node of a pool reports. It is empty if that is not known.
-func (r Record) RunningInstaller(group, node string, h Hardware) string {
-	wanted, has := r.Pinned.ForNode(group, node), r.Nodes[node].InstallerIn(h.BootID)
-	counted := r.CountedSchematic(node, h.Version, h.Schematic, h.BootID)
-	switch {
-	case h.Version == wanted.TalosVersion && wanted.Schematic == cmp.Or(h.Schematic, counted) && (h.Schematic != "" || counted == CustomSchematic) &&
-		!h.SecureBoot:
-		return r.InstallerFor(node, wanted.InstallerImage)
-	case h.Schematic != "" && (counted != CustomSchematic || h.SecureBoot):
-		name, _ := strings.CutSuffix(ParseInstaller(r.Pinned.InstallerImage).Repository, "/"+r.Pinned.Schematic)
-		if name = strings.TrimSuffix(OnPlatform(name+"/", h.Platform), "/"); h.SecureBoot {
-			name += "-secureboot"
-		}
-		return name + "/" + h.Schematic + ":" + h.Version
-	case has.Schematic() != "" || has.Repository == "":
-		return ""
-	case has.Version() == "" && has.Tag+has.Digest != "":
-		return has.String()
-	}
-	return ParseInstaller(has.Following(h.Version)).For(h.Version)
-}

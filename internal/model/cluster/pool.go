@@ -1,6 +1,12 @@
 package cluster
 
-import "slices"
+import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
 
 // PoolKind is the kind of the file of a pool.
 const PoolKind = "MachinePool"
@@ -73,4 +79,97 @@ func (p Pool) Named(name string) (PoolMachine, bool) {
 		return p.Spec.Machines[i], true
 	}
 	return PoolMachine{}, false
+}
+
+// Prefixes of the identifiers of disks.
+const (
+	DiskByWWID   = "wwid:"
+	DiskBySerial = "serial:"
+	DiskByPath   = "path:"
+)
+
+// Identity is what tells a machine from others.
+type Identity struct {
+	MAC    string `json:"mac"`
+	UUID   string `json:"uuid,omitempty"`
+	Serial string `json:"serial,omitempty"`
+}
+
+// Identity returns that of the entry.
+func (m PoolMachine) Identity() Identity {
+	return Identity{MAC: strings.ToLower(m.MAC), UUID: strings.ToLower(m.UUID), Serial: m.Serial}
+}
+
+func (i Identity) String() string {
+	out := "MAC " + i.MAC
+	if i.UUID != "" {
+		out += ", UUID " + i.UUID
+	}
+	if i.Serial != "" {
+		out += fmt.Sprintf(", serial %q", i.Serial)
+	}
+	return out
+}
+
+// PoolNetwork is the network of the machines that have a staticAddress, and no patch that gives them an address.
+type PoolNetwork struct {
+	// Gateway is the IPv4 address of the default route.
+	Gateway string `json:"gateway"`
+	// Nameservers are the IP addresses of DNS servers. Those of a patch take precedence.
+	Nameservers []string `json:"nameservers,omitempty"`
+	// PrefixLength is that of the machines' addresses. It defaults to that of the cluster's spec.network.cidr.
+	PrefixLength int `json:"prefixLength,omitempty" jsonschema:"minimum=1,maximum=31"`
+	// VLAN is the ID of a tagged VLAN that has the addresses.
+	VLAN int `json:"vlan,omitempty" jsonschema:"minimum=1,maximum=4094"`
+	// Bond is the mode of a bond of each machine's mac and bondMACs, such as active-backup or 802.3ad.
+	Bond string `json:"bond,omitempty"`
+}
+
+// PoolNetworkField is the path by which messages name the network of a pool.
+const PoolNetworkField = PoolField + ".spec.network"
+
+// Field returns the path by which messages name the entry of a machine.
+func (m PoolMachine) Field() string { return PoolField + "[" + m.Name + "]" }
+
+// FixedAddress is what a pool says about the network of one machine.
+type FixedAddress struct {
+	PoolNetwork
+	Address netip.Addr
+	// MACs are those of its links: the entry's mac, and the other members of its bond.
+	MACs []string
+}
+
+// FixedAddress returns the network that the pool has for a machine; ok is false if it has none.
+func (m PoolMachine) FixedAddress() (_ FixedAddress, ok bool) {
+	address, _ := netip.ParseAddr(m.StaticAddress)
+	if m.Network == nil || !address.Is4() {
+		return FixedAddress{}, false
+	}
+	return FixedAddress{*m.Network, address, append([]string{m.MAC}, m.BondMACs...)}, true
+}
+
+// networkPatch returns the FixedAddress of a machine as JSON; nil if it has none.
+func (m PoolMachine) networkPatch() []byte {
+	fixed, ok := m.FixedAddress()
+	if !ok {
+		return nil
+	}
+	body, _ := json.Marshal(fixed) // strings and numbers always encode
+	return body
+}
+
+// SameNetwork reports whether two entries have the same FixedAddress, or none.
+func (m PoolMachine) SameNetwork(other PoolMachine) bool {
+	return slices.Equal(m.networkPatch(), other.networkPatch())
+}
+
+// CutFixedAddress takes the FixedAddress out of the patches of a node; nil if they have none. It becomes documents of a config only
+// after all patches, since their form depends on the cluster's network and on what these have set.
+func CutFixedAddress(patches []Patch) ([]Patch, *FixedAddress, error) {
+	i := slices.IndexFunc(patches, func(p Patch) bool { return p.Field == PoolNetworkField })
+	if i < 0 {
+		return patches, nil, nil
+	}
+	fixed := new(FixedAddress)
+	return slices.Concat(patches[:i], patches[i+1:]), fixed, json.Unmarshal(patches[i].Body, fixed)
 }

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // PoolField is the path of the pool among the documents of a spec.
@@ -28,7 +30,7 @@ func AllowedRange(entry string) (_ netip.Prefix, ok bool) {
 func (c Cloud) HasPool() bool { return c.Pool != Source{} }
 
 // PatchField returns the path by which messages name a patch of a machine.
-func (m PoolMachine) PatchField(i int) string { return Indexed(m.Field()+".patches", i) }
+func (m PoolMachine) PatchField(i int) string { return input.Indexed(m.Field()+".patches", i) }
 
 // OwnPatches returns the patches of a machine of a stored pool, which are inline, and after them what CutFixedAddress takes out.
 func (m PoolMachine) OwnPatches() []Patch {
@@ -154,49 +156,4 @@ func PatchedDifferently(a, b Pool) []string {
 		}
 	}
 	return out
-}
-
-// validatePool checks the settings of a cluster on a pool that need neither the pool nor the provider.
-func (s Spec) validatePool(p *Problems) {
-	if !s.Cloud.HasPool() {
-		return
-	}
-	s.Cloud.Pool.validate(PoolField, p)
-	zone := func(field, zone string, zones ...string) {
-		if why := badLabelValue(zone); why != "" {
-			p.Add(field+".zone", "%s", why)
-		}
-		for i, z := range zones {
-			if why := badLabelValue(z); why != "" {
-				p.Add(Indexed(field+".zones", i), "%s", why)
-			}
-		}
-	}
-	zone("spec.cloud", s.Cloud.Zone)
-	zone("spec.controlPlane", s.ControlPlane.Zone, s.ControlPlane.Zones...)
-	for i, g := range s.NodeGroups {
-		zone(Indexed("spec.nodeGroups", i), g.Zone, g.Zones...)
-		for j, a := range g.Alternatives {
-			zone(Indexed(Indexed("spec.nodeGroups", i)+".alternatives", j), a.Zone)
-		}
-	}
-	if why := s.badVIP(); why != "" {
-		p.Add("spec.endpoint.vip", "%s", why)
-	}
-}
-
-func (s Spec) badVIP() string {
-	vip, err := netip.ParseAddr(s.Endpoint.VIP)
-	subnet, why := parseRange(s.Network.CIDR)
-	switch {
-	case s.Endpoint.VIP == "":
-	case err != nil || !vip.Is4():
-		return "must be an IPv4 address without a prefix length, such as 192.168.1.10; a host name for it belongs in spec.endpoint.address"
-	case why != "": // a problem of its own
-	case !subnet.Contains(vip):
-		return "must be in spec.network.cidr, " + subnet.String() + ", since the control planes announce it in that network"
-	case vip == subnet.Addr() || !subnet.Contains(vip.Next()):
-		return "is the network address or the broadcast address of spec.network.cidr; choose an unused one between them"
-	}
-	return ""
 }

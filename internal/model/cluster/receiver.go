@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // Receiver gets messages about a cluster: what needs a person, and when it is over.
@@ -25,9 +27,6 @@ const (
 	ReceiverAlertmanager = "alertmanager"
 	ReceiverPagerDuty    = "pagerduty"
 )
-
-// maxReceivers keeps messages few, and the state of the workflow that sends them small.
-const maxReceivers = 10
 
 // String writes a receiver as the worker's setting has it. The references in it are no secrets.
 func (r Receiver) String() string {
@@ -59,13 +58,13 @@ func ParseReceiver(text string) (Receiver, error) {
 			return r, fmt.Errorf("receiver %q takes url=REFERENCE and key=REFERENCE, each once", r.Kind)
 		}
 	}
-	var p Problems
-	r.validate("receiver", &p)
+	var p input.Problems
+	r.Validate("receiver", &p)
 	return r, p.Err()
 }
 
-// validate checks a receiver. Package check checks its references.
-func (r Receiver) validate(field string, p *Problems) {
+// Validate checks a receiver. Package check checks its references.
+func (r Receiver) Validate(field string, p *input.Problems) {
 	kinds := []string{ReceiverWebhook, ReceiverSlack, ReceiverAlertmanager, ReceiverPagerDuty}
 	switch {
 	case !slices.Contains(kinds, r.Kind):
@@ -76,18 +75,5 @@ func (r Receiver) validate(field string, p *Problems) {
 		p.Add(field+".url", "is required: a reference to the URL, such as env:SLACK_URL, never the URL itself")
 	case r.Kind == ReceiverSlack && r.Key != "":
 		p.Add(field+".key", "is not used: the URL of a Slack webhook contains its key")
-	}
-}
-
-func (s Spec) validateNotify(p *Problems) {
-	if len(s.Notify) > maxReceivers {
-		p.Add("spec.notify", "has %d receivers; the limit is %d", len(s.Notify), maxReceivers)
-	}
-	for i, r := range s.Notify {
-		field := Indexed("spec.notify", i)
-		r.validate(field, p)
-		if first := slices.Index(s.Notify, r); first < i {
-			p.Add(field, "repeats spec.notify[%d]", first)
-		}
 	}
 }

@@ -1,6 +1,9 @@
 package cluster
 
-import "time"
+import (
+	"maps"
+	"time"
+)
 
 // Phase is the state of a cluster.
 type Phase string
@@ -202,4 +205,14 @@ type BaseConfig struct {
 	Role   Role   `json:"role"`
 	Ref    string `json:"ref"`
 	SHA256 string `json:"sha256"`
+}
+
+// Relabel gives the record the labels of a spec, and reports whether it had others. UpdatedAt hardly moves: the cluster is not changed,
+// but the time orders a record and its copies.
+func (r *Record) Relabel(labels map[string]string) bool {
+	changed := !maps.Equal(r.Labels, labels)
+	if changed {
+		r.Labels, r.UpdatedAt = copyMap(labels), r.UpdatedAt.Add(time.Nanosecond)
+	}
+	return changed
 }

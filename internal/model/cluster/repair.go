@@ -44,17 +44,3 @@ func RepairAfter(setting string) (after time.Duration, on bool) {
 	after, err := time.ParseDuration(setting)
 	return after, err == nil
 }
-
-func validateRepair(field, setting string, role Role, p *Problems) {
-	values := "auto, never"
-	if role == RoleWorker {
-		values = "auto, reboot, never"
-	}
-	switch after, err := time.ParseDuration(setting); {
-	case setting == RepairReboot && role != RoleWorker:
-		p.Add(field, "cannot be reboot, since repair reboots no control plane; use never to be notified, or auto to replace a lost one")
-	case setting == "", setting == RepairAuto, setting == RepairNever, setting == RepairReboot:
-	case err != nil || after < MinRepairAfter:
-		p.Add(field, "must be %s, or a time span of at least 5m, for example 20m", values)
-	}
-}

@@ -1,9 +1,7 @@
-// Package cluster has the types that all of Ichor shares: the spec of a cluster and its record, names,
-// ids, tags and versions, and the answers of the machine API and the Kubernetes API. It reads specs from
-// YAML and JSON, fills in defaults and finds errors.
+// Package cluster has the types that all of Ichor shares: the spec of a cluster with its defaults, its record, pools, ids, tags and versions.
 //
-// It makes no requests and no decisions: package plan decides, and package check adds the rules of clouds
-// and versions. It depends on the standard library, a YAML decoder and semantic versions only.
+// It makes no requests and no decisions. Package decode reads specs, package validate finds their errors, package live has the answers of
+// a running cluster, and package plan decides.
 package cluster
 
 // APIVersion and Kind are the first fields of every spec file.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // typed is a spec as people write it, with one of most kinds of fields.
@@ -153,12 +154,12 @@ func TestMergeKeysGiveWhatIsNotThere(t *testing.T) {
 func TestTypedWrong(t *testing.T) {
 	const zero, damaged = "has a zero byte; delete it, or save the file as UTF-8", "has a damaged character; write it again"
 	const filled = "is a placeholder that was never filled in: write the value itself, since Ichor replaces no variables in files"
-	one := func(field string, line int, reason string) cluster.Problems {
-		return cluster.Problems{{Field: field, Line: line, Reason: reason}}
+	one := func(field string, line int, reason string) input.Problems {
+		return input.Problems{{Field: field, Line: line, Reason: reason}}
 	}
 	for _, tc := range []struct {
 		name, doc string
-		want      cluster.Problems
+		want      input.Problems
 	}{
 		{"UTF-16 without a mark", utf16Text(typed, binary.LittleEndian, false), one("", 1, zero)},
 		{"UTF-16 with half a pair", halfAPair(t), one("", 8, damaged)},
@@ -241,14 +242,14 @@ func TestTypedWrong(t *testing.T) {
 			"merge key without a mapping", swap(t, "zone: lpg1", "zone: lpg1\n    <<: other"),
 			one("spec.cloud", 9, "has a merge key (<<) that is not a mapping; write <<: *NAME of an anchor"),
 		},
-		{"misspelt field with a wrong value", swap(t, "replicas: 3", "replica: many"), cluster.Problems{
+		{"misspelt field with a wrong value", swap(t, "replicas: 3", "replica: many"), input.Problems{
 			{Field: "spec.controlPlane.replica", Line: 19, Reason: "unknown field; did you mean replicas?"},
 			{Field: "spec.controlPlane.replica", Line: 19, Reason: "must be a whole number, not text"},
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			_, _, err := decode.Cluster([]byte(tc.doc))
-			got, _ := errors.AsType[cluster.Problems](err)
+			got, _ := errors.AsType[input.Problems](err)
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("problems (-want +got):\n%s", diff)
 			}

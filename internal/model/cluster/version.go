@@ -80,3 +80,14 @@ func ImageTag(image string) string {
 func withoutFlavour(s string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(s, "-slim"), "-fat")
 }
+
+// Components are versions of single components of Kubernetes, with leading v. During an upgrade they
+// override those of a machine config; an empty field overrides nothing. All but the kubelet's are ignored
+// on workers.
+type Components struct {
+	APIServer         string `json:"apiServer,omitempty"`
+	ControllerManager string `json:"controllerManager,omitempty"`
+	Scheduler         string `json:"scheduler,omitempty"`
+	Proxy             string `json:"proxy,omitempty"`
+	Kubelet           string `json:"kubelet,omitempty"`
+}

@@ -11,7 +11,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // GitSource is a folder of specs in a Git repository that Ichor follows. It has references to secrets and public
@@ -231,9 +232,9 @@ func (s GitSource) IsSSH() bool {
 }
 
 // Validate returns what is wrong with the settings of a source. References are checked where they are used.
-func (s GitSource) Validate() cluster.Problems {
-	var p cluster.Problems
-	if why := cluster.BadLabel(s.Name, cluster.MaxClusterName); why != "" {
+func (s GitSource) Validate() input.Problems {
+	var p input.Problems
+	if why := validate.BadLabel(s.Name, validate.MaxClusterName); why != "" {
 		p.Add("name", "%s", why)
 	}
 	if why := badRepository(s); why != "" {

@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // CommitState is the state of a status. Each server has its own words for them.
@@ -64,18 +64,18 @@ var publicAPIs = map[string]string{
 
 // StatusServer returns where statuses are written. The problem names the flag that is wrong; it is empty if there is
 // none.
-func (s GitSource) StatusServer() (out StatusServer, problem cluster.Problem) {
+func (s GitSource) StatusServer() (out StatusServer, problem input.Problem) {
 	host, project := s.hostAndPath()
 	address := s.StatusAPI
 	if address == "" {
 		address = publicAPIs[host]
 	}
 	if address == "" {
-		return out, cluster.Problem{Field: "status-api", Reason: "is required for this server, such as https://git.example.com/api/v4"}
+		return out, input.Problem{Field: "status-api", Reason: "is required for this server, such as https://git.example.com/api/v4"}
 	}
 	vendor, folder, why := parseStatusAPI(address)
 	if why != "" {
-		return out, cluster.Problem{Field: "status-api", Reason: why}
+		return out, input.Problem{Field: "status-api", Reason: why}
 	}
 	out.Vendor, out.API = vendor, strings.TrimRight(address, "/")
 	if !s.IsSSH() { // a server below a folder has it in the URLs of its repositories, too
@@ -84,9 +84,9 @@ func (s GitSource) StatusServer() (out StatusServer, problem cluster.Problem) {
 	out.Project = project
 	parts := strings.Split(project, "/")
 	if len(parts) < 2 || len(parts) > 2 && out.Vendor != GitLab {
-		return out, cluster.Problem{Field: "repository", Reason: "must end with OWNER/NAME, so that statuses can be written"}
+		return out, input.Problem{Field: "repository", Reason: "must end with OWNER/NAME, so that statuses can be written"}
 	}
-	return out, cluster.Problem{}
+	return out, input.Problem{}
 }
 
 // parseStatusAPI returns what kind of API has an address, and the folder below which its server is. why says what is

@@ -9,6 +9,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // Limits and defaults of a file of waves. The limits keep the status of a source and the series of its metrics small.
@@ -23,13 +25,13 @@ const (
 
 // DecodeWaves reads a file of waves as Decode reads a spec, fills in the defaults, and checks names, labels and limits.
 // specfile.Reader.Waves adds the other checks, and the lines of all problems. The positions are empty if no further check has a meaning.
-func DecodeWaves(data []byte) (Waves, cluster.Positions, cluster.Problems) {
+func DecodeWaves(data []byte) (Waves, input.Positions, input.Problems) {
 	if why := decode.ForeignFile(data); why != "" {
-		return Waves{}, nil, cluster.Problems{{Reason: why}}
+		return Waves{}, nil, input.Problems{{Reason: why}}
 	}
 	var w Waves
 	pos, err := decode.Into(data, &w)
-	problems, _ := errors.AsType[cluster.Problems](err)
+	problems, _ := errors.AsType[input.Problems](err)
 	if len(pos) == 0 {
 		return Waves{}, nil, problems
 	}
@@ -45,8 +47,8 @@ func DecodeWaves(data []byte) (Waves, cluster.Positions, cluster.Problems) {
 }
 
 // unusable returns the one problem of a file that is of another kind or too large, in place of one for each of its fields.
-func (w Waves) unusable(pos cluster.Positions) cluster.Problems {
-	var out cluster.Problems
+func (w Waves) unusable(pos input.Positions) input.Problems {
+	var out input.Problems
 	_, hasWaves := pos["waves"]
 	switch {
 	case w.Kind != cluster.WavesKind && !hasWaves:
@@ -60,8 +62,8 @@ func (w Waves) unusable(pos cluster.Positions) cluster.Problems {
 }
 
 // validate checks the waves. It concludes nothing from the labels of a wave that could not be read.
-func (w Waves) validate(pos cluster.Positions, unread cluster.Problems) cluster.Problems {
-	var out cluster.Problems
+func (w Waves) validate(pos input.Positions, unread input.Problems) input.Problems {
+	var out input.Problems
 	if w.APIVersion != cluster.APIVersion {
 		out.Add("apiVersion", "must be %s", cluster.APIVersion)
 	}
@@ -73,8 +75,8 @@ func (w Waves) validate(pos cluster.Positions, unread cluster.Problems) cluster.
 	}
 	names := map[string]int{}
 	for i, wave := range w.Waves {
-		field := cluster.Indexed("waves", i)
-		cluster.CheckName(&out, "waves", i, wave.Name, 63, names)
+		field := input.Indexed("waves", i)
+		validate.Name(&out, "waves", i, wave.Name, 63, names)
 		wave.validate(field, pos, &out)
 		if why := w.badSelection(i); why != "" && !unread.Has(field) {
 			out.Add(field+".labels", "%s", why)
@@ -83,15 +85,15 @@ func (w Waves) validate(pos cluster.Positions, unread cluster.Problems) cluster.
 	return out
 }
 
-func (w Wave) validate(field string, pos cluster.Positions, out *cluster.Problems) {
-	cluster.ValidateLabels(field+".labels", w.Labels, out)
+func (w Wave) validate(field string, pos input.Positions, out *input.Problems) {
+	validate.Labels(field+".labels", w.Labels, out)
 	for _, key := range slices.Sorted(maps.Keys(w.Labels)) {
-		if at := cluster.JoinField(field+".labels", key); pos.Empty(at) {
+		if at := input.JoinField(field+".labels", key); pos.Empty(at) {
 			out.Add(at, "has no value; write the one that the clusters have in metadata.labels")
 		}
 	}
 	for _, f := range [][2]string{{"soak", "a time span such as 2h"}, {"approve", "true or false"}} {
-		if at := cluster.JoinField(field, f[0]); pos.Empty(at) {
+		if at := input.JoinField(field, f[0]); pos.Empty(at) {
 			out.Add(at, "has no value; write %s", f[1])
 		}
 	}
@@ -114,7 +116,7 @@ func (w Waves) badSelection(i int) string {
 	}
 	for j, earlier := range w.Waves[:i] {
 		if len(earlier.Labels) > 0 && hasLabels(labels, earlier.Labels) {
-			return "can match no cluster, since " + cluster.Indexed("waves", j) +
+			return "can match no cluster, since " + input.Indexed("waves", j) +
 				" takes all that have these labels; move this wave before it, or change the labels"
 		}
 	}
@@ -122,10 +124,10 @@ func (w Waves) badSelection(i int) string {
 }
 
 // Unmatched returns a warning for each wave with labels that gets none of the clusters, which are given by their labels.
-func (w Waves) Unmatched(clusters []map[string]string) (out cluster.Problems) {
+func (w Waves) Unmatched(clusters []map[string]string) (out input.Problems) {
 	for i, wave := range w.Waves {
 		if len(clusters) > 0 && len(wave.Labels) > 0 && !slices.ContainsFunc(clusters, func(labels map[string]string) bool { return w.WaveOf(labels) == i }) {
-			out.Add(cluster.Indexed("waves", i)+".labels",
+			out.Add(input.Indexed("waves", i)+".labels",
 				"no cluster is in wave %s, so later waves begin without it; compare its labels with the clusters' metadata.labels", wave.Name)
 		}
 	}

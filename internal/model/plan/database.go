@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // DatabaseUse says what a cluster needs of a database.
@@ -18,7 +19,7 @@ const (
 )
 
 // RefuseDatabase returns why a cluster cannot use a database, or nil. ref has no uid if the cluster is yet to be created. Errors: Invalid.
-func RefuseDatabase(has cluster.DatabaseState, ref cluster.Ref, use DatabaseUse) error {
+func RefuseDatabase(has live.DatabaseState, ref cluster.Ref, use DatabaseUse) error {
 	refuse := func(format string, args ...any) error {
 		f := fault.New(fault.Invalid, "", cluster.KineURLField+": the database %s "+format, append([]any{has.Address}, args...)...)
 		f.Field = cluster.KineURLField
@@ -49,7 +50,7 @@ const (
 )
 
 // FewConnections warns if a database allows fewer connections than some control planes open under load.
-func FewConnections(has cluster.DatabaseState, controlPlanes int) []Refusal {
+func FewConnections(has live.DatabaseState, controlPlanes int) []Refusal {
 	needed := max(controlPlanes, 1)*planeConnections + workerConnections
 	if has.Connections >= needed {
 		return nil

@@ -9,13 +9,14 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // A cluster gets its own database, or an empty one if it brings the objects, and never what another has written.
 func TestRefuseDatabase(t *testing.T) {
 	own, earlier, other := cluster.Ref{Name: "demo", UID: "u2"}, cluster.Ref{Name: "demo", UID: "u1"}, cluster.Ref{Name: "other", UID: "u3"}
 	rapid.Check(t, func(t *rapid.T) {
-		has := cluster.DatabaseState{
+		has := live.DatabaseState{
 			Address: "db:5432/k8s", Owner: rapid.SampledFrom([]cluster.Ref{{}, own, earlier, other}).Draw(t, "owner"),
 			Objects: rapid.Bool().Draw(t, "objects"), MayCreate: rapid.Bool().Draw(t, "may create"), MayUse: rapid.Bool().Draw(t, "may use"),
 		}

@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // AlarmAdvice says what to do next about the alarms that a voter reports; empty if there are none. addresses are those of the voters that answer.
 // Talos can only disarm all alarms at once, so it never advises that while a member may have wrong data.
-func AlarmAdvice(name string, h cluster.EtcdHealth, addresses []string) string {
-	corrupt := slices.IndexFunc(h.Members, func(m cluster.EtcdMember) bool { return h.IsCorrupt(m.ID) })
+func AlarmAdvice(name string, h live.EtcdHealth, addresses []string) string {
+	corrupt := slices.IndexFunc(h.Members, func(m live.EtcdMember) bool { return h.IsCorrupt(m.ID) })
 	switch {
 	case len(h.Alarms) == 0:
 		return ""

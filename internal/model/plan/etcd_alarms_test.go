@@ -5,20 +5,21 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Every combination of alarms, of the whole cluster, of its members and of one that has been removed.
 func TestAlarmAdvice(t *testing.T) {
 	const removed = 4
-	members := []cluster.EtcdMember{{ID: 1, Name: "a"}, {ID: 2, Name: "b"}, {ID: 3, Name: "c", Learner: true}}
-	var all []cluster.EtcdAlarm
+	members := []live.EtcdMember{{ID: 1, Name: "a"}, {ID: 2, Name: "b"}, {ID: 3, Name: "c", Learner: true}}
+	var all []live.EtcdAlarm
 	for id := range uint64(removed + 1) {
-		all = append(all, cluster.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: id})
+		all = append(all, live.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: id})
 	}
-	all = append(all, cluster.EtcdAlarm{Type: cluster.AlarmNoSpace, Member: 1}, cluster.EtcdAlarm{Type: cluster.AlarmNoSpace, Member: removed})
+	all = append(all, live.EtcdAlarm{Type: cluster.AlarmNoSpace, Member: 1}, live.EtcdAlarm{Type: cluster.AlarmNoSpace, Member: removed})
 	for set := range 1 << len(all) {
 		has := func(i int) bool { return set>>i&1 == 1 }
-		h := cluster.EtcdHealth{Members: members}
+		h := live.EtcdHealth{Members: members}
 		for i, a := range all {
 			if has(i) {
 				h.Alarms = append(h.Alarms, a)

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // LabelsField is the path of a cluster's labels.
@@ -23,7 +23,7 @@ func ChangedLabels(was, want map[string]string) (out []FieldChange) {
 	}
 	for _, key := range SortedSet(slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(want))) {
 		if from, to := shown(was, key), shown(want, key); from != to {
-			out = append(out, FieldChange{SettingChange: SettingChange{Field: cluster.JoinField(LabelsField, key), From: from, To: to}, Effect: EffectNow})
+			out = append(out, FieldChange{SettingChange: SettingChange{Field: input.JoinField(LabelsField, key), From: from, To: to}, Effect: EffectNow})
 		}
 	}
 	return out

@@ -7,7 +7,7 @@ type Refusal struct {
 	Reason string `json:"reason"`
 	// Kind tells refusals apart where a program decides by them.
 	Kind RefusalKind `json:"kind,omitempty"`
-	// Lose is the consent that ends a refusal for local volumes: cluster.LossesOn, separated by spaces.
+	// Lose is the consent that ends a refusal for local volumes: live.LossesOn, separated by spaces.
 	Lose string `json:"lose,omitempty"`
 }
 

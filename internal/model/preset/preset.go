@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 //go:embed *.yaml
@@ -144,8 +145,8 @@ func Controller(a cluster.Addon) string {
 
 // Expand replaces the presets of a spec by their settings, for the config contract of the cluster. Fields of the spec
 // override those of a preset, and its values win over those of the preset. It returns problems of fields of the spec.
-func Expand(c *cluster.Cluster, contract string) cluster.Problems {
-	var out cluster.Problems
+func Expand(c *cluster.Cluster, contract string) input.Problems {
+	var out input.Problems
 	if !slices.ContainsFunc(c.Spec.Addons, func(a cluster.Addon) bool { return a.Preset != "" }) {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 func testCluster(addons ...cluster.Addon) cluster.Cluster {
@@ -34,7 +35,7 @@ func TestPresets(t *testing.T) {
 		if problems := Expand(&c, "v1.14"); len(problems) > 0 || p.Summary == "" {
 			t.Errorf("%s: %v, summary %q", name, problems, p.Summary)
 		}
-		for _, problem := range c.Validate() {
+		for _, problem := range validate.Cluster(c) {
 			if strings.HasPrefix(problem.Field, "spec.addons") || strings.HasPrefix(problem.Field, "spec.talos.patches") {
 				t.Errorf("%s: %s", name, problem)
 			}

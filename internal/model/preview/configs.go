@@ -9,11 +9,12 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
 // replacements are the changes of machine configs that replace machines, one for each group.
-func replacements(groups []cluster.GroupConfig) []plan.FieldChange {
+func replacements(groups []live.GroupConfig) []plan.FieldChange {
 	var out []plan.FieldChange
 	for _, g := range groups {
 		r := g.Replaces
@@ -37,7 +38,7 @@ func replacements(groups []cluster.GroupConfig) []plan.FieldChange {
 func (p *Preview) warnOfUntried(name string, sizes map[string]int) {
 	groups := slices.Clone(p.Configs)
 	for i, g := range groups {
-		mayTry := func(o cluster.GroupConfig) bool {
+		mayTry := func(o live.GroupConfig) bool {
 			size, known := sizes[o.Group]
 			return o.Trial == g.Trial && (!known || size > 0)
 		}
@@ -52,14 +53,14 @@ func (p *Preview) warnOfUntried(name string, sizes map[string]int) {
 }
 
 // ConfigEffect says when a changed path takes effect.
-func ConfigEffect(g cluster.GroupConfig, c cluster.ConfigChange) string {
+func ConfigEffect(g live.GroupConfig, c live.ConfigChange) string {
 	if c.Refusal != "" {
 		return "refused"
 	}
-	if c.Effect == cluster.ConfigNewMachine && g.Replaces.Any() {
+	if c.Effect == live.ConfigNewMachine && g.Replaces.Any() {
 		return "new machine"
 	}
-	return map[cluster.ConfigEffect]string{
-		cluster.ConfigAtOnce: "at once", cluster.ConfigReboot: "reboot", cluster.ConfigNewMachine: "reverted", cluster.ConfigFixed: "reverted",
+	return map[live.ConfigEffect]string{
+		live.ConfigAtOnce: "at once", live.ConfigReboot: "reboot", live.ConfigNewMachine: "reverted", live.ConfigFixed: "reverted",
 	}[c.Effect]
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
@@ -25,14 +26,14 @@ type Observed struct {
 
 // Documents is what the patches and the pool of the wanted spec change.
 type Documents struct {
-	Configs []cluster.GroupConfig
+	Configs []live.GroupConfig
 	// Had and Gets are the pools of both specs; nil if they were not read.
 	Had, Gets *cluster.Pool
 }
 
 // Contents is what changed manifests and chart values of the wanted spec change, without values that may be secrets.
 type Contents struct {
-	Objects []cluster.ObjectChange
+	Objects []live.ObjectChange
 	// Values has the changed paths by addon.
 	Values map[string][]plan.SettingChange
 }
@@ -42,7 +43,7 @@ type Preview struct {
 	// Changes are the differences by field, each with its effect.
 	Changes []plan.FieldChange `json:"changes,omitempty"`
 	// Configs are the paths of machine configs that changed patches change, by group.
-	Configs []cluster.GroupConfig `json:"configs,omitempty"`
+	Configs []live.GroupConfig `json:"configs,omitempty"`
 	// Removals need consent.
 	Removals Removals `json:"removes,omitempty"`
 	// Cautions prevent nothing.

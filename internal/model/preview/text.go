@@ -3,6 +3,7 @@ package preview
 import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 )
@@ -39,10 +40,10 @@ func EffectText(c plan.FieldChange) string {
 }
 
 // ConfigTitle says what its changed machine config does to a group, and whether that replaces or reboots its nodes.
-func ConfigTitle(g cluster.GroupConfig, updates *cluster.UpgradeStrategy) (title string, disrupts bool) {
+func ConfigTitle(g live.GroupConfig, updates *cluster.UpgradeStrategy) (title string, disrupts bool) {
 	what := "no reboot"
 	switch own, _ := updates.Of(g.Group); {
-	case len(cluster.RefusedConfigs([]cluster.GroupConfig{g})) > 0:
+	case len(live.RefusedConfigs([]live.GroupConfig{g})) > 0:
 		what = "refused"
 	case g.Replaces.Any():
 		what, disrupts = "replaces machines", true
@@ -58,7 +59,7 @@ func ConfigTitle(g cluster.GroupConfig, updates *cluster.UpgradeStrategy) (title
 }
 
 // NodesText names the nodes whose machine config changes.
-func NodesText(g cluster.GroupConfig) string {
+func NodesText(g live.GroupConfig) string {
 	if g.Node != "" {
 		return "node " + g.Node
 	}

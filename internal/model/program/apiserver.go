@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // apiServerJudge has the rules of kube-apiserver alone. Their source is pkg/kubeapiserver/options of Kubernetes.
@@ -19,7 +19,7 @@ func (j apiServerJudge) admission() {
 			j.exits(kind, name, "which is both enabled, by Talos or a patch, and disabled", "remove it from the flag disable-admission-plugins")
 		}
 	}
-	j.excludes(cluster.ExitsAtStart, "admission-control", "enable-admission-plugins", "use the flag enable-admission-plugins instead")
+	j.excludes(live.ExitsAtStart, "admission-control", "enable-admission-plugins", "use the flag enable-admission-plugins instead")
 }
 
 func (j apiServerJudge) authentication() {
@@ -29,7 +29,7 @@ func (j apiServerJudge) authentication() {
 		if !strings.HasPrefix(flag, "oidc-") {
 			continue
 		}
-		j.excludes(cluster.ExitsAtStart, flag, file, inFile)
+		j.excludes(live.ExitsAtStart, flag, file, inFile)
 		if j.value("oidc-issuer-url") == "" || j.value("oidc-client-id") == "" {
 			j.exits(aFlag, flag, "which needs both oidc-issuer-url and oidc-client-id", "set both, or remove it")
 		}
@@ -38,10 +38,10 @@ func (j apiServerJudge) authentication() {
 		if gate := "AnonymousAuthConfigurableEndpoints"; j.value(file) != "" && j.isOff(gate) {
 			j.exits(aGate, gate, "which the field anonymous of the authentication config needs", "set it to true")
 		}
-		j.excludes(cluster.ExitsAtStart, "anonymous-auth", file, inFile)
-		j.excludes(cluster.ExitsAtStart, file, "anonymous-auth", "remove the field anonymous from its file")
+		j.excludes(live.ExitsAtStart, "anonymous-auth", file, inFile)
+		j.excludes(live.ExitsAtStart, file, "anonymous-auth", "remove the field anonymous from its file")
 	}
-	j.excludes(cluster.ExitsAtStart, "service-account-signing-endpoint", "service-account-key-file", "remove it: the cluster's own key signs the tokens")
+	j.excludes(live.ExitsAtStart, "service-account-signing-endpoint", "service-account-key-file", "remove it: the cluster's own key signs the tokens")
 	const gate = "UnknownVersionInteroperabilityProxy"
 	for _, flag := range []string{"peer-advertise-ip", "peer-advertise-port", "peer-ca-file"} {
 		if j.value(flag) != "" && j.isOff(gate) {
@@ -55,7 +55,7 @@ func (j apiServerJudge) authorization() {
 	if j.Preset["authorization-config"] != "" {
 		// Talos leaves its file out for these flags, but does not recognise them with underscores.
 		for _, flag := range []string{"mode", "webhook-cache-authorized-ttl", "webhook-cache-unauthorized-ttl", "webhook-config-file", "webhook-version"} {
-			j.excludes(cluster.ExitsAtStart, "authorization-"+flag, "authorization-config",
+			j.excludes(live.ExitsAtStart, "authorization-"+flag, "authorization-config",
 				"write it with hyphens, or use the document KubeAuthorizerConfig since the contract v1.14")
 		}
 		return

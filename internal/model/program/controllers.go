@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // election finds times with which no leader can be elected.
@@ -53,20 +53,20 @@ func (j *judge) nodeRanges() {
 		instead := "use the flag " + strings.Join(own, " and the flag ") + " instead"
 		for _, other := range []string{mask + "-ipv4", mask + "-ipv6"} {
 			if j.amount(other, 0) != 0 {
-				j.excludes(cluster.ExitsAsLeader, mask, other, instead)
+				j.excludes(live.ExitsAsLeader, mask, other, instead)
 			}
 		}
 		if len(own) > 1 {
-			j.add(cluster.ExitsAsLeader, aFlag, mask, "which is refused if pods have ranges of IPv4 and IPv6", instead)
+			j.add(live.ExitsAsLeader, aFlag, mask, "which is refused if pods have ranges of IPv4 and IPv6", instead)
 		}
 	}
 	services := families(j.list("service-cluster-ip-range"))
 	for _, family := range []string{"ipv4", "ipv6"} {
 		if flag := mask + "-" + family; j.gives(flag) && j.amount(flag, 0) != 0 && len(pods) == 1 && pods[family] == 0 {
-			j.add(cluster.ExitsAsLeader, aFlag, flag, "although pods have no range of that family", remove)
+			j.add(live.ExitsAsLeader, aFlag, flag, "although pods have no range of that family", remove)
 		}
 		if flag := "service-cluster-ip-range"; j.gives(flag) && services[family] > 1 {
-			j.add(cluster.ExitsAsLeader, aFlag, flag, "to which Talos adds its own range of the same family", "remove it, and set spec.network.serviceCIDR")
+			j.add(live.ExitsAsLeader, aFlag, flag, "to which Talos adds its own range of the same family", "remove it, and set spec.network.serviceCIDR")
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // experimental begins the flags that etcd 3.6 has under two names, and 3.7 under the other one.
@@ -39,8 +39,8 @@ func (j *judge) readEtcd() {
 
 // RefusedEtcd says whether a minor version of etcd refuses data of a minor version: it reads its own, and that of the one
 // before. An empty version is not known.
-func RefusedEtcd(program, data string) (cluster.RefusedSetting, bool) {
-	r := cluster.RefusedSetting{Component: Etcd, Kind: "image", Name: program, When: cluster.ExitsAtStart}
+func RefusedEtcd(program, data string) (live.RefusedSetting, bool) {
+	r := live.RefusedSetting{Component: Etcd, Kind: "image", Name: program, When: live.ExitsAtStart}
 	switch ahead := minorOf(program) - minorOf(data); {
 	case program == "" || data == "":
 	case ahead < 0:
@@ -93,7 +93,7 @@ func (j *judge) etcd() {
 			instead = remove
 		}
 		if _, exists := j.known[experimental+flag]; exists {
-			j.excludes(cluster.ExitsAtStart, flag, experimental+flag, instead)
+			j.excludes(live.ExitsAtStart, flag, experimental+flag, instead)
 		}
 	}
 	old := gatesOfFlags.in(j.Version)
@@ -103,7 +103,7 @@ func (j *judge) etcd() {
 		}
 	}
 	for _, flag := range []string{"discovery", "discovery-endpoints", "discovery-srv"} {
-		j.excludes(cluster.ExitsAtStart, flag, "initial-cluster", "remove it: Talos finds the members")
+		j.excludes(live.ExitsAtStart, flag, "initial-cluster", "remove it: Talos finds the members")
 	}
 	j.etcdTLS()
 	if 5*j.amount("heartbeat-interval", 100) > j.amount("election-timeout", 1000) {
@@ -116,9 +116,9 @@ func (j *judge) etcdTLS() {
 	if j.value("tls-min-version") != "TLS1.3" {
 		return
 	}
-	j.excludes(cluster.ExitsAtStart, "cipher-suites", "tls-min-version", "remove it: TLS 1.3 has fixed cipher suites")
+	j.excludes(live.ExitsAtStart, "cipher-suites", "tls-min-version", "remove it: TLS 1.3 has fixed cipher suites")
 	if j.value("tls-max-version") == "TLS1.2" {
-		j.excludes(cluster.ExitsAtStart, "tls-max-version", "tls-min-version", "remove it, or write TLS1.3")
+		j.excludes(live.ExitsAtStart, "tls-max-version", "tls-min-version", "remove it, or write TLS1.3")
 	}
 	if j.PresetEnv[variableOf("cipher-suites")] != "" {
 		j.exits(aFlag, "tls-min-version", "whose TLS 1.3 is refused beside the cipher suites that Talos "+j.Talos+" sets",

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // fieldTypes say how to write a field of the kubelet's config.
@@ -56,11 +56,11 @@ func (j *judge) fields(prefix string, config map[string]any) {
 		inner, _ := config[name].(map[string]any)
 		switch _, added := KubeletFields.nearest(path, j.Talos); {
 		case !exists && added != "":
-			j.add(cluster.NotStarted, aField, path, "which is new in Talos "+added, "remove it, or add it after the upgrade to that version")
+			j.add(live.NotStarted, aField, path, "which is new in Talos "+added, "remove it, or add it after the upgrade to that version")
 		case !exists:
-			j.add(cluster.NotStarted, aField, path, "which does not exist", meant(path, known))
+			j.add(live.NotStarted, aField, path, "which does not exist", meant(path, known))
 		case !fits(kind, config[name]):
-			j.add(cluster.NotStarted, aField, path, "whose value has another type", "write "+fieldTypes[kind])
+			j.add(live.NotStarted, aField, path, "whose value has another type", "write "+fieldTypes[kind])
 		case kind == "struct":
 			j.fields(path+".", inner)
 		}

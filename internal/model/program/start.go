@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Start is how Talos starts a program.
@@ -37,7 +38,7 @@ type Start struct {
 
 // Refused returns the settings with which the program does not work, each once. For a version that is not known, those are
 // only the ones that Talos refuses.
-func (s Start) Refused() []cluster.RefusedSetting {
+func (s Start) Refused() []live.RefusedSetting {
 	j := judge{Start: s, given: AsRead(s.Flags), known: Flags(s.Program).in(s.Version)}
 	if s.Program == Etcd {
 		j.readEtcd()
@@ -107,18 +108,18 @@ type judge struct {
 	given map[string][]string // as the program reads them
 	known map[string]string   // the flags of its version
 	gate  map[string]bool     // the feature gates that the machine config sets
-	found []cluster.RefusedSetting
+	found []live.RefusedSetting
 }
 
 // add keeps the first reason against a setting.
-func (j *judge) add(when cluster.Failure, kind, name, why, instead string) {
-	if !slices.ContainsFunc(j.found, func(r cluster.RefusedSetting) bool { return r.Kind == kind && r.Name == name }) {
-		j.found = append(j.found, cluster.RefusedSetting{Component: j.Program, Kind: kind, Name: name, Why: why, Instead: instead, When: when})
+func (j *judge) add(when live.Failure, kind, name, why, instead string) {
+	if !slices.ContainsFunc(j.found, func(r live.RefusedSetting) bool { return r.Kind == kind && r.Name == name }) {
+		j.found = append(j.found, live.RefusedSetting{Component: j.Program, Kind: kind, Name: name, Why: why, Instead: instead, When: when})
 	}
 }
 
 func (j *judge) exits(kind, name, why, instead string) {
-	j.add(cluster.ExitsAtStart, kind, name, why, instead)
+	j.add(live.ExitsAtStart, kind, name, why, instead)
 }
 
 func (j *judge) gives(flag string) bool { return len(j.given[flag]) > 0 }
@@ -143,7 +144,7 @@ func (j *judge) list(flag string) []string {
 }
 
 // excludes refuses a flag of the machine config beside another one.
-func (j *judge) excludes(when cluster.Failure, flag, other, instead string) {
+func (j *judge) excludes(when live.Failure, flag, other, instead string) {
 	switch {
 	case !j.gives(flag):
 	case j.gives(other):
@@ -159,11 +160,11 @@ func (j *judge) reserved() {
 		if _, given := j.given[flag]; !given {
 			continue
 		}
-		when, instead := cluster.Misbehaves, remove
+		when, instead := live.Misbehaves, remove
 		if _, exact := j.Flags[flag]; exact {
-			when = cluster.NotStarted
+			when = live.NotStarted
 		} else if j.Env[variableOf(flag)] != "" {
-			when = cluster.ExitsAtStart
+			when = live.ExitsAtStart
 		}
 		if strings.HasPrefix(flag, "etcd-") {
 			instead += "; see " + cluster.DatastoreGuide

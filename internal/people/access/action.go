@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Role is a set of actions.
@@ -40,7 +40,7 @@ const (
 	Skip        Action = "skip"
 	Scale       Action = "scale"
 	Backup      Action = "backup"
-	// Logs reads cluster.PlainLogs, and AllLogs the other logs of Talos.
+	// Logs reads live.PlainLogs, and AllLogs the other logs of Talos.
 	Logs    Action = "logs"
 	AllLogs Action = "all-logs"
 
@@ -84,7 +84,7 @@ var needs = map[Action]Role{
 
 // ForLog returns the action that reads the log of one of Talos' services.
 func ForLog(service string) Action {
-	if slices.Contains(cluster.PlainLogs, service) {
+	if slices.Contains(live.PlainLogs, service) {
 		return Logs
 	}
 	return AllLogs

@@ -8,8 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // MaxGrants limits a file, since each request looks at all its grants.
@@ -52,20 +53,20 @@ var (
 	groupName = regexp.MustCompile(`^[A-Za-z0-9][-A-Za-z0-9_.]{0,51}$`)
 )
 
-// Decode reads an access file as decode.Cluster reads a spec. The error is cluster.Problems with fields and lines; the file is then empty.
+// Decode reads an access file as decode.Cluster reads a spec. The error is input.Problems with fields and lines; the file is then empty.
 func Decode(data []byte) (File, error) {
 	var f File
 	pos, err := decode.Into(data, &f)
-	problems, _ := errors.AsType[cluster.Problems](err)
+	problems, _ := errors.AsType[input.Problems](err)
 	_, hasGrants := pos["grants"]
 	switch {
 	case len(pos) == 0:
 	case !hasGrants:
-		problems = cluster.Problems{{Field: "grants", Reason: "is required in an access file, for example grants: [{groups: [platform], role: admin}]"}}
+		problems = input.Problems{{Field: "grants", Reason: "is required in an access file, for example grants: [{groups: [platform], role: admin}]"}}
 	case len(f.Grants) > MaxGrants:
-		problems = cluster.Problems{{Field: "grants", Reason: fmt.Sprintf("has %d grants; the limit is %d; join some", len(f.Grants), MaxGrants)}}
+		problems = input.Problems{{Field: "grants", Reason: fmt.Sprintf("has %d grants; the limit is %d; join some", len(f.Grants), MaxGrants)}}
 	case len(f.Pipelines) > MaxPipelines:
-		problems = cluster.Problems{{Field: "pipelines", Reason: fmt.Sprintf("has %d pipelines; the limit is %d", len(f.Pipelines), MaxPipelines)}}
+		problems = input.Problems{{Field: "pipelines", Reason: fmt.Sprintf("has %d pipelines; the limit is %d", len(f.Pipelines), MaxPipelines)}}
 	case len(problems) <= mostProblems:
 		problems = problems.With(f.validate(pos))
 	}
@@ -74,12 +75,12 @@ func Decode(data []byte) (File, error) {
 	}
 	problems = pos.Locate(problems).ByLine()
 	if more := len(problems) - mostProblems; more > 0 {
-		problems = append(problems[:mostProblems], cluster.Problem{Reason: fmt.Sprintf("has %d more problems", more)})
+		problems = append(problems[:mostProblems], input.Problem{Reason: fmt.Sprintf("has %d more problems", more)})
 	}
 	return File{}, problems
 }
 
-func (f File) validate(pos cluster.Positions) (out cluster.Problems) {
+func (f File) validate(pos input.Positions) (out input.Problems) {
 	if pos.Empty("grants") {
 		out.Add("grants", "is empty; write grants: [] if nobody shall have access")
 	}
@@ -104,7 +105,7 @@ func (f File) validate(pos cluster.Positions) (out cluster.Problems) {
 }
 
 // checkEach adds a problem for each item of a list for which bad returns a reason.
-func checkEach(field string, list []string, out *cluster.Problems, bad func(string) string) {
+func checkEach(field string, list []string, out *input.Problems, bad func(string) string) {
 	for i, item := range list {
 		if why := bad(item); why != "" {
 			out.Add(fmt.Sprintf("%s[%d]", field, i), "%s", why)
@@ -112,7 +113,7 @@ func checkEach(field string, list []string, out *cluster.Problems, bad func(stri
 	}
 }
 
-func (g Grant) validatePeople(field string, pipelines map[string]bool, out *cluster.Problems) {
+func (g Grant) validatePeople(field string, pipelines map[string]bool, out *input.Problems) {
 	if len(g.Users)+len(g.Groups)+len(g.Pipelines) == 0 {
 		out.Add(field, "names nobody; add users, groups or pipelines, for example groups: [platform]")
 	}
@@ -136,7 +137,7 @@ func (g Grant) validatePeople(field string, pipelines map[string]bool, out *clus
 	})
 }
 
-func (g Grant) validateRole(field string, out *cluster.Problems) {
+func (g Grant) validateRole(field string, out *input.Problems) {
 	switch {
 	case ranks[g.Role] == 0:
 		out.Add(field+".role", "must be viewer, operator, admin or auditor")
@@ -156,7 +157,7 @@ func (g Grant) validateRole(field string, out *cluster.Problems) {
 	})
 }
 
-func (g Grant) validateSelector(field string, pos cluster.Positions, out *cluster.Problems) {
+func (g Grant) validateSelector(field string, pos input.Positions, out *input.Problems) {
 	const empty = "is empty; write %s, or remove the field to select all clusters"
 	if _, given := pos[field+".labels"]; given && len(g.Labels) == 0 {
 		out.Add(field+".labels", empty, "labels such as {team: shop}")
@@ -167,9 +168,9 @@ func (g Grant) validateSelector(field string, pos cluster.Positions, out *cluste
 	if len(g.Labels) > 0 && len(g.Clusters) > 0 {
 		out.Add(field+".clusters", "cannot be combined with labels; write two grants, or remove one of the fields")
 	}
-	cluster.ValidateLabels(field+".labels", g.Labels, out)
+	validate.Labels(field+".labels", g.Labels, out)
 	for _, key := range slices.Sorted(maps.Keys(g.Labels)) {
-		if at := cluster.JoinField(field+".labels", key); pos.Empty(at) {
+		if at := input.JoinField(field+".labels", key); pos.Empty(at) {
 			out.Add(at, "has no value; write the one that the clusters have in metadata.labels")
 		}
 	}

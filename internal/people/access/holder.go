@@ -19,7 +19,7 @@ import (
 // ReloadInterval is the time between two calls of Holder.Reload.
 const ReloadInterval = 2 * time.Second
 
-// Read reads and checks an access file. Errors: Invalid with the path, around cluster.Problems if the file could be read.
+// Read reads and checks an access file. Errors: Invalid with the path, around input.Problems if the file could be read.
 func Read(path string) (File, error) { return readFile(path).decode(path) }
 
 // reading is the content of a file, or why there is none.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // MaxPipelines limits a file, since each request with an ID token looks at all its pipelines.
@@ -42,7 +42,7 @@ var ownerClaims = []string{
 
 const nameRule = "must have 1 to 63 lower-case letters, digits and '-', such as shop-deploy"
 
-func (p Pipeline) validate(field string, twice bool, out *cluster.Problems) {
+func (p Pipeline) validate(field string, twice bool, out *input.Problems) {
 	if !clusterName.MatchString(p.Name) {
 		out.Add(field+".name", nameRule)
 	} else if twice {
@@ -59,7 +59,7 @@ func (p Pipeline) validate(field string, twice bool, out *cluster.Problems) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Claims)) {
 		if value := p.Claims[name]; value == "" || strings.Contains(value, "*") {
-			out.Add(cluster.JoinField(field+".claims", name), "must be the claim's exact value; there are no wildcards")
+			out.Add(input.JoinField(field+".claims", name), "must be the claim's exact value; there are no wildcards")
 		}
 	}
 	if why := badKeys(p.Keys); why != "" {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // MaxTokenLifetime is how long a token may be valid.
@@ -35,7 +35,7 @@ func (t Token) Check(now time.Time) error {
 	if err := CheckTokenName(t.Name); err != nil {
 		return err
 	}
-	var problems cluster.Problems
+	var problems input.Problems
 	g := t.Grant
 	g.validateRole("grant", &problems)
 	g.validateSelector("grant", nil, &problems)

@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/people/access"
 )
 
@@ -172,7 +172,7 @@ func boundedLabels(labels map[string]string) map[string]string {
 		return nil
 	}
 	out := map[string]string{}
-	for _, key := range slices.Sorted(maps.Keys(labels))[:min(len(labels), cluster.MaxLabels)] {
+	for _, key := range slices.Sorted(maps.Keys(labels))[:min(len(labels), validate.MaxLabels)] {
 		out[plain(key, MaxName)] = plain(labels[key], MaxName)
 	}
 	return out

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 )
 
@@ -92,13 +93,13 @@ type Versions struct{ store *Store }
 func (s *Store) Versions() Versions { return Versions{s} }
 
 // Talos reads the releases of Talos. They are empty until a worker has stored them.
-func (v Versions) Talos(ctx context.Context) (cluster.TalosReleases, error) {
-	out, err := readJSON[cluster.TalosReleases](ctx, v.store, talosReleasesKey)
+func (v Versions) Talos(ctx context.Context) (live.TalosReleases, error) {
+	out, err := readJSON[live.TalosReleases](ctx, v.store, talosReleasesKey)
 	return out, unlessAbsent(err)
 }
 
 // PutTalos stores the releases of Talos.
-func (v Versions) PutTalos(ctx context.Context, releases cluster.TalosReleases) error {
+func (v Versions) PutTalos(ctx context.Context, releases live.TalosReleases) error {
 	return v.store.Sources().writeJSON(ctx, talosReleasesKey, releases)
 }
 

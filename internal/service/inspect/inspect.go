@@ -14,29 +14,30 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 // Clients reach the nodes and the API server of a cluster.
 type Clients interface {
-	Report(ctx context.Context, bundle secrets.Value, address string) (cluster.MachineReport, error)
+	Report(ctx context.Context, bundle secrets.Value, address string) (live.MachineReport, error)
 	Log(ctx context.Context, bundle secrets.Value, address, service string, lines int, to io.Writer) error
-	Object(ctx context.Context, rec cluster.Record, bundle secrets.Value, node string) (cluster.NodeReport, error)
-	Versions(ctx context.Context, rec cluster.Record, bundle secrets.Value) ([]cluster.NodeReport, error)
+	Object(ctx context.Context, rec cluster.Record, bundle secrets.Value, node string) (live.NodeReport, error)
+	Versions(ctx context.Context, rec cluster.Record, bundle secrets.Value) ([]live.NodeReport, error)
 }
 
 // Network are the Clients that use the network.
 type Network struct{ talos.Machines }
 
 // Object implements Clients.
-func (Network) Object(ctx context.Context, rec cluster.Record, bundle secrets.Value, node string) (cluster.NodeReport, error) {
-	return askAPI(rec, bundle, func(o *kube.NodeObjects) (cluster.NodeReport, error) { return o.Report(ctx, node) })
+func (Network) Object(ctx context.Context, rec cluster.Record, bundle secrets.Value, node string) (live.NodeReport, error) {
+	return askAPI(rec, bundle, func(o *kube.NodeObjects) (live.NodeReport, error) { return o.Report(ctx, node) })
 }
 
 // Versions implements Clients.
-func (Network) Versions(ctx context.Context, rec cluster.Record, bundle secrets.Value) ([]cluster.NodeReport, error) {
-	return askAPI(rec, bundle, func(o *kube.NodeObjects) ([]cluster.NodeReport, error) { return o.Versions(ctx) })
+func (Network) Versions(ctx context.Context, rec cluster.Record, bundle secrets.Value) ([]live.NodeReport, error) {
+	return askAPI(rec, bundle, func(o *kube.NodeObjects) ([]live.NodeReport, error) { return o.Versions(ctx) })
 }
 
 func askAPI[T any](rec cluster.Record, bundle secrets.Value, ask func(*kube.NodeObjects) (T, error)) (none T, err error) {
@@ -71,7 +72,7 @@ func Open(ctx context.Context, st *store.Store, rec cluster.Record, clients Clie
 }
 
 // Machine asks Talos on the node with an address.
-func (c Cluster) Machine(ctx context.Context, address string) (cluster.MachineReport, error) {
+func (c Cluster) Machine(ctx context.Context, address string) (live.MachineReport, error) {
 	r, err := c.clients.Report(ctx, c.bundle, address)
 	for i := range r.Unmet {
 		r.Unmet[i] = c.mask(r.Unmet[i])
@@ -83,7 +84,7 @@ func (c Cluster) Machine(ctx context.Context, address string) (cluster.MachineRe
 }
 
 // Object asks Kubernetes about a node. Error: NotFound if that has not registered.
-func (c Cluster) Object(ctx context.Context, node string) (cluster.NodeReport, error) {
+func (c Cluster) Object(ctx context.Context, node string) (live.NodeReport, error) {
 	r, err := c.clients.Object(ctx, c.record, c.bundle, node)
 	for i, one := range r.Conditions {
 		r.Conditions[i].Message = c.mask(one.Message)
@@ -95,7 +96,7 @@ func (c Cluster) Object(ctx context.Context, node string) (cluster.NodeReport, e
 }
 
 // Versions asks Kubernetes for those of all nodes.
-func (c Cluster) Versions(ctx context.Context) ([]cluster.NodeReport, error) {
+func (c Cluster) Versions(ctx context.Context) ([]live.NodeReport, error) {
 	return c.clients.Versions(ctx, c.record, c.bundle)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/preview"
@@ -42,7 +43,7 @@ type Change struct {
 
 // Diffs is what changes inside documents. Values that may be secrets are masked.
 type Diffs struct {
-	Configs []cluster.GroupConfig
+	Configs []live.GroupConfig
 	preview.Contents
 	// Unread is why Contents is incomplete.
 	Unread string
@@ -95,7 +96,7 @@ func (s *Service) Change(ctx context.Context, name string, askNodes bool, last C
 	if t, err := s.queue.Installation.Temporal(ctx); err == nil {
 		seen, _ = groupview.NewGroupReader(s.queue).Observe(ctx, t, rec) // the texts leave out the numbers that are not known
 	}
-	var configs []cluster.GroupConfig
+	var configs []live.GroupConfig
 	if out.Effects, configs = effectsOf(ctx, s.queue, rec, spec, seen, askNodes); askNodes && rec.Phase == cluster.PhaseReady {
 		out.Diffs.Configs = configs
 		if out.Diffs.Contents, err = s.queue.Installation.Contents(ctx, rec, spec.Spec); err != nil {
@@ -114,7 +115,7 @@ type Effects struct {
 
 func effectsOf(
 	ctx context.Context, q *runs.TaskQueue, rec cluster.Record, spec cluster.Cluster, seen preview.Observed, askNodes bool,
-) (Effects, []cluster.GroupConfig) {
+) (Effects, []live.GroupConfig) {
 	var out Effects
 	var err error
 	switch {
@@ -134,7 +135,7 @@ func effectsOf(
 	}
 	for _, g := range p.Configs {
 		title, _ := preview.ConfigTitle(g, spec.Spec.Updates)
-		if !askNodes && (g.Replaces.Any() || len(cluster.RefusedConfigs([]cluster.GroupConfig{g})) > 0) {
+		if !askNodes && (g.Replaces.Any() || len(live.RefusedConfigs([]live.GroupConfig{g})) > 0) {
 			title += ", unless its nodes run these settings already"
 		}
 		out.Configs = append(out.Configs, title)

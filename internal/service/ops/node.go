@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
@@ -33,9 +34,9 @@ type NodeView struct {
 	Group   string      `json:"group"`
 	Address string      `json:"address,omitempty"`
 	// Machine and Object are nil if they could not be read, and Unknown says why.
-	Machine *cluster.MachineReport `json:"talos,omitempty"`
-	Object  *cluster.NodeReport    `json:"kubernetes,omitempty"`
-	Unknown []string               `json:"unknown,omitempty"`
+	Machine *live.MachineReport `json:"talos,omitempty"`
+	Object  *live.NodeReport    `json:"kubernetes,omitempty"`
+	Unknown []string            `json:"unknown,omitempty"`
 	report.Warned
 }
 
@@ -49,7 +50,7 @@ func (a reader) Node(ctx context.Context, r NodeQuery) (NodeView, error) {
 	var asking sync.WaitGroup
 	if machineErr == nil {
 		asking.Go(func() {
-			var machine cluster.MachineReport
+			var machine live.MachineReport
 			if machine, machineErr = n.all.Machine(ctx, n.Address); machine.Version != "" { // a part may be missing
 				out.Machine = &machine
 			}
@@ -71,7 +72,7 @@ func (a reader) Node(ctx context.Context, r NodeQuery) (NodeView, error) {
 }
 
 // NodeVersions returns what the kubelets of a cluster have last reported.
-func (s *Service) NodeVersions(ctx context.Context, name string) ([]cluster.NodeReport, error) {
+func (s *Service) NodeVersions(ctx context.Context, name string) ([]live.NodeReport, error) {
 	_, rec, err := runs.RecordOf(ctx, s.queue.Installation, name)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
 
@@ -33,7 +34,7 @@ var serviceName = regexp.MustCompile(`^[a-z0-9][-_.a-z0-9]{0,79}$`)
 func (r LogQuery) Check() error {
 	switch {
 	case !serviceName.MatchString(r.Service):
-		return report.BadRequest{Err: errors.New("the service must be one of Talos, such as " + strings.Join(cluster.PlainLogs, ", "))}
+		return report.BadRequest{Err: errors.New("the service must be one of Talos, such as " + strings.Join(live.PlainLogs, ", "))}
 	case r.Lines < 0 || r.Lines > MaxLogLines:
 		return report.BadRequest{Err: fmt.Errorf("the number of lines must be from 1 to %d", MaxLogLines)}
 	}

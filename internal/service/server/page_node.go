@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/people/access"
 	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
@@ -62,14 +63,14 @@ func (l *pageReader) logOf(ctx context.Context, c cluster.Ref, q ops.LogQuery) s
 }
 
 // versions are those of the nodes while a change has not reached them all. Otherwise pages do without, and the server dials nothing for them.
-func (v *pageRequest) versions(ctx context.Context, s clusterview.ClusterStatus) ([]cluster.NodeReport, string) {
+func (v *pageRequest) versions(ctx context.Context, s clusterview.ClusterStatus) ([]live.NodeReport, string) {
 	if s.Upgrade == nil && len(s.Unfinished) == 0 || s.Phase != cluster.PhaseReady {
 		return nil, ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // the server may have no route to the cluster
 	defer cancel()
 	l := v.reader
-	return partOf(v, l.versions.get(ctx, l.s, query[[]cluster.NodeReport]{s.Cluster.UID, idleEvery, func(ctx context.Context) ([]cluster.NodeReport, error) {
+	return partOf(v, l.versions.get(ctx, l.s, query[[]live.NodeReport]{s.Cluster.UID, idleEvery, func(ctx context.Context) ([]live.NodeReport, error) {
 		return l.s.service.NodeVersions(ctx, s.Cluster.Name)
 	}}))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 	"github.com/ichor-project/ichor/internal/people/audit"
@@ -43,7 +44,7 @@ type pageReader struct {
 	machines shared[ops.Pools]
 	node     shared[ops.NodeView]
 	log      shared[ops.Log]
-	versions shared[[]cluster.NodeReport]
+	versions shared[[]live.NodeReport]
 	past     shared[[]clusterview.Operation]
 	starts   shared[audit.Page]
 	steps    shared[clusterview.OperationSteps]

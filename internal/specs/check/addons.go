@@ -8,10 +8,11 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // checkValues checks that values for a chart are one mapping.
-func checkValues(field string, body []byte, p *cluster.Problems) {
+func checkValues(field string, body []byte, p *input.Problems) {
 	docs, err := documents(body)
 	switch {
 	case err != nil:
@@ -24,7 +25,7 @@ func checkValues(field string, body []byte, p *cluster.Problems) {
 }
 
 // checkRendered refuses addons whose charts are not in the store.
-func checkRendered(addons []cluster.Addon, p *cluster.Problems) {
+func checkRendered(addons []cluster.Addon, p *input.Problems) {
 	for i, a := range addons {
 		if r := a.Rendered; r.From == "" || r.Archive.SHA256+r.Manifest.SHA256 == "" {
 			p.Add(at("spec.addons", i),

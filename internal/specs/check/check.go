@@ -13,6 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
@@ -28,7 +30,7 @@ type Options struct {
 	Bodies map[string][]byte
 	// Patches checks config patches by rendering machine configs; nil skips that. It gets a normalised spec
 	// in which what is wrong is replaced or left out. What it finds must not quote a document.
-	Patches func(c cluster.Cluster, bodies map[string][]byte) (cluster.Review, error)
+	Patches func(c cluster.Cluster, bodies map[string][]byte) (validate.Review, error)
 
 	// machines are the patches of the machines in the pool among Bodies.
 	machines []cluster.NamedSource
@@ -54,12 +56,12 @@ const MaxSpec = 128 << 10
 
 // Spec returns everything that is wrong with a spec as it was written, in the order of the spec. What
 // only the cloud account knows, such as quotas and flavors, is checked when the cluster is created.
-func Spec(c cluster.Cluster, opt Options) cluster.Problems { return Review(c, opt).Problems }
+func Spec(c cluster.Cluster, opt Options) input.Problems { return Review(c, opt).Problems }
 
 // Review returns the problems as Spec does, and with them ProblemsIfNew and warnings.
-func Review(c cluster.Cluster, opt Options) cluster.Review {
+func Review(c cluster.Cluster, opt Options) validate.Review {
 	refs := References(c.Spec, opt)
-	p := withPoolRules(c.Spec, opt, append(c.Validate(), refs.Problems...))
+	p := withPoolRules(c.Spec, opt, append(validate.Cluster(c), refs.Problems...))
 	checkVersions(c.Spec, &p)
 	if opt.FromTemporal {
 		checkPublished(c, &p)
@@ -74,19 +76,19 @@ func Review(c cluster.Cluster, opt Options) cluster.Review {
 	if size := encodedSize(c, opt.FromTemporal); size > MaxSpec {
 		p.Add("spec", "has %d bytes as JSON; the limit is %d; move documents into files", size, MaxSpec)
 	}
-	out := cluster.Review{Problems: p, ProblemsIfNew: slices.Concat(refs.ProblemsIfNew, pool.ProblemsIfNew, GatesOf(c.Spec))}
+	out := validate.Review{Problems: p, ProblemsIfNew: slices.Concat(refs.ProblemsIfNew, pool.ProblemsIfNew, GatesOf(c.Spec))}
 	if !p.Has("spec.endpoint") {
-		out.Add(cluster.Review{ProblemsIfNew: OpenEndpoint(c.Spec)})
+		out.Add(validate.Review{ProblemsIfNew: OpenEndpoint(c.Spec)})
 	}
 	out.Add(reviewRelease(c.Spec, p))
 	out.Add(reviewContents(c, opt))
 	out.Add(reviewLockedVolumes(c, opt))
 	out.Add(reviewRendered(c, opt, p))
-	return cluster.Review{Problems: inOrder(out.Problems), ProblemsIfNew: inOrder(out.ProblemsIfNew), Warnings: inOrder(out.Warnings)}
+	return validate.Review{Problems: inOrder(out.Problems), ProblemsIfNew: inOrder(out.ProblemsIfNew), Warnings: inOrder(out.Warnings)}
 }
 
 // Error returns problems as a fault of kind Invalid; nil when there are none.
-func Error(p cluster.Problems) error {
+func Error(p input.Problems) error {
 	return fault.Wrap(fault.Invalid, "check the cluster spec", p.Err())
 }
 
@@ -108,7 +110,7 @@ func (k Checker) Check(_ context.Context, c cluster.Cluster) (normalised cluster
 
 // checkPublished refuses documents that are not in the store. It never repeats their values, which may be
 // secrets.
-func checkPublished(c cluster.Cluster, p *cluster.Problems) {
+func checkPublished(c cluster.Cluster, p *input.Problems) {
 	do := "create the cluster with `" + remedy.CreateCluster(remedy.File) + "`, or use the output of `" + remedy.PublishSpec(remedy.File) + "`"
 	for _, s := range c.Sources() {
 		if s.Source.Inline != "" {
@@ -125,7 +127,7 @@ func checkPublished(c cluster.Cluster, p *cluster.Problems) {
 
 // checkDocumentRefs allows references to the cluster's own documents only, since deleting the cluster
 // deletes them.
-func checkDocumentRefs(c cluster.Cluster, p *cluster.Problems) {
+func checkDocumentRefs(c cluster.Cluster, p *input.Problems) {
 	prefix := cluster.BodyPrefix(c.Metadata.Name)
 	for _, s := range c.Sources() {
 		if s.Source.Ref != "" && s.Source.Ref != prefix+s.Source.SHA256 {
@@ -142,7 +144,7 @@ var sections = []string{
 }
 
 // checkUpdates checks the strategy of upgrades.
-func checkUpdates(s cluster.Spec, p *cluster.Problems) {
+func checkUpdates(s cluster.Spec, p *input.Problems) {
 	if s.Updates == nil {
 		return
 	}
@@ -158,13 +160,13 @@ func checkUpdates(s cluster.Spec, p *cluster.Problems) {
 	}
 }
 
-func inOrder(p cluster.Problems) cluster.Problems {
+func inOrder(p input.Problems) input.Problems {
 	rank := func(field string) int {
 		if i := slices.IndexFunc(sections, func(s string) bool { return strings.HasPrefix(field, s) }); i >= 0 {
 			return i
 		}
 		return len(sections)
 	}
-	slices.SortStableFunc(p, func(a, b cluster.Problem) int { return rank(a.Field) - rank(b.Field) })
+	slices.SortStableFunc(p, func(a, b input.Problem) int { return rank(a.Field) - rank(b.Field) })
 	return p
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // cloudLimits checks a spec against the limits of a cloud that are known without a request to it.
@@ -30,7 +32,7 @@ const (
 	kineData = 1 << 10
 )
 
-func checkCloudLimits(c cluster.Cluster, opt Options, p *cluster.Problems) {
+func checkCloudLimits(c cluster.Cluster, opt Options, p *input.Problems) {
 	s, clouds := c.Spec, opt.clouds()
 	known, ok := catalog.In(clouds, s.Cloud.Provider)
 	if !ok {
@@ -58,7 +60,7 @@ func checkCloudLimits(c cluster.Cluster, opt Options, p *cluster.Problems) {
 const needsController = "must contain a cloud controller manager: without one, nodes on %s keep the taint uninitialized and never become ready; " +
 	"to install the built-in one, set spec.cloudControllerManager to builtin"
 
-func (k cloudLimits) zones(s cluster.Spec, p *cluster.Problems) {
+func (k cloudLimits) zones(s cluster.Spec, p *input.Problems) {
 	const apart = "must be the zone of the cluster: private networks of %s do not span zones"
 	home, refused := s.Cloud.Zone, k.RefuseZone
 	check := func(field, zone, outside string) {
@@ -98,7 +100,7 @@ func (k cloudLimits) zones(s cluster.Spec, p *cluster.Problems) {
 }
 
 // network checks the size of the network that Ichor creates. Its form is checked by package cluster.
-func (k cloudLimits) network(s cluster.Spec, p *cluster.Problems) {
+func (k cloudLimits) network(s cluster.Spec, p *input.Problems) {
 	k.addresses(s, p)
 	prefix, err := netip.ParsePrefix(s.Network.CIDR)
 	if err != nil || k.NetworkBits == [2]int{} {
@@ -123,7 +125,7 @@ func (k cloudLimits) network(s cluster.Spec, p *cluster.Problems) {
 }
 
 // addresses checks that the network, created or existing, has an address for every machine.
-func (k cloudLimits) addresses(s cluster.Spec, p *cluster.Problems) {
+func (k cloudLimits) addresses(s cluster.Spec, p *input.Problems) {
 	field, cidr := "spec.network.cidr", s.Network.CIDR
 	if e := s.Network.Existing; e != nil {
 		field, cidr = "spec.network.existing.cidr", e.CIDR
@@ -160,7 +162,7 @@ func machinesPerZone(s cluster.Spec) map[string]int {
 	return out
 }
 
-func (k cloudLimits) machines(s cluster.Spec, p *cluster.Problems) {
+func (k cloudLimits) machines(s cluster.Spec, p *input.Problems) {
 	boots := func(field, flavor string) {
 		for _, prefix := range k.Unbootable {
 			if strings.HasPrefix(flavor, prefix) {
@@ -176,7 +178,7 @@ func (k cloudLimits) machines(s cluster.Spec, p *cluster.Problems) {
 		}
 	}
 	check := func(field string, disk int) {
-		if disk >= cluster.MinDiskGiB && disk < k.MinDiskGiB {
+		if disk >= validate.MinDiskGiB && disk < k.MinDiskGiB {
 			p.Add(field+".diskGiB", "must be at least %d on %s", k.MinDiskGiB, k.Name)
 		}
 	}
@@ -194,7 +196,7 @@ func (k cloudLimits) machines(s cluster.Spec, p *cluster.Problems) {
 
 // userData estimates the size of the machine configs. A patch adds at most about its own size. The exact
 // size is checked when a config is rendered.
-func (k cloudLimits) userData(s cluster.Spec, have map[string][]byte, p *cluster.Problems) {
+func (k cloudLimits) userData(s cluster.Spec, have map[string][]byte, p *input.Problems) {
 	if k.UserDataMax == 0 {
 		return
 	}

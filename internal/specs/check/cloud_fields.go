@@ -6,10 +6,11 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // ownFields refuses the fields that only other clouds have.
-func (k cloudLimits) ownFields(s cluster.Spec, p *cluster.Problems) {
+func (k cloudLimits) ownFields(s cluster.Spec, p *input.Problems) {
 	refuse := func(given bool, field, why string) {
 		switch {
 		case !given || k.Has(field):
@@ -30,11 +31,11 @@ func (k cloudLimits) ownFields(s cluster.Spec, p *cluster.Problems) {
 }
 
 // tags refuses the keys that the cloud would refuse when it creates a machine.
-func (k cloudLimits) tags(s cluster.Spec, p *cluster.Problems) {
+func (k cloudLimits) tags(s cluster.Spec, p *input.Problems) {
 	check := func(field string, tags map[string]string) {
 		for _, key := range slices.Sorted(maps.Keys(tags)) {
 			if why := k.RefuseTag(key); why != "" && !cluster.ReservedTag(key) {
-				p.Add(cluster.JoinField(field+".tags", key), "%s", why)
+				p.Add(input.JoinField(field+".tags", key), "%s", why)
 			}
 		}
 	}

@@ -10,11 +10,13 @@ import (
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // reviewContents holds the text of documents against the rules of the spec.
-func reviewContents(c cluster.Cluster, opt Options) cluster.Review {
-	var out cluster.Review
+func reviewContents(c cluster.Cluster, opt Options) validate.Review {
+	var out validate.Review
 	patches := patchesOf(opt.sources(c), opt.Bodies)
 	controller := len(c.Spec.Manifests)+len(c.Spec.Addons) > 0 || !hasPatches(c.Spec) // the last is a problem of its own
 	for _, s := range opt.sources(c) {
@@ -51,10 +53,10 @@ func bringsManifests(d *yaml.Node) bool {
 }
 
 // inlineManifests checks the manifests in a patch, which Talos reads only when the Kubernetes API answers.
-func inlineManifests(field string, d *yaml.Node) cluster.Review {
-	var out cluster.Review
+func inlineManifests(field string, d *yaml.Node) validate.Review {
+	var out validate.Review
 	check := func(name, text string) {
-		var found cluster.Problems
+		var found input.Problems
 		if docs, err := documents([]byte(text)); err != nil || len(docs) > 0 {
 			checkManifest("", []byte(text), &found)
 		}
@@ -87,14 +89,14 @@ var readByOthers = []string{"args", "command", "configFiles", "content", "conten
 
 // placeholders finds values that were meant to be replaced. In manifests and values, which often have templates of other
 // programs, it only warns of a value that is nothing else.
-func placeholders(field string, d *yaml.Node, isPatch bool) cluster.Review {
+func placeholders(field string, d *yaml.Node, isPatch bool) validate.Review {
 	const remedy = "write the value itself, since Ichor replaces no variables in files"
-	var out cluster.Review
+	var out validate.Review
 	var walk func(path string, n *yaml.Node)
 	walk = func(path string, n *yaml.Node) {
 		for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 { // not by pairs, since aliases may form a circle
 			if key := n.Content[i].Value; !slices.Contains(readByOthers, key) {
-				walk(cluster.JoinField(path, key), n.Content[i+1])
+				walk(input.JoinField(path, key), n.Content[i+1])
 			}
 		}
 		switch {
@@ -107,7 +109,7 @@ func placeholders(field string, d *yaml.Node, isPatch bool) cluster.Review {
 			out.ProblemsIfNew.Add(field, "%s is a placeholder that was never filled in: %s", path, remedy)
 		case onlyVariable.MatchString(n.Value), isPatch && mayBeUnfilled.MatchString(n.Value):
 			out.Warnings.Add(field, "%s seems to have a placeholder: %s", path, remedy)
-		case isPatch && (curlyQuotes.MatchString(n.Value) || cluster.Trim(n.Value) != strings.Trim(n.Value, " \t")):
+		case isPatch && (curlyQuotes.MatchString(n.Value) || input.Trim(n.Value) != strings.Trim(n.Value, " \t")):
 			out.Warnings.Add(field, "%s has curly quotes or invisible characters around it, which are part of the value; remove them", path)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // MaxBody is the size limit of a document, in bytes. Kubernetes accepts objects of up to 1.5 MiB, and a
@@ -19,7 +21,7 @@ const MaxBody = 8 << 20
 
 // checkBodies checks the digests and the content of the documents that the caller has. Its problems never
 // quote them. It returns their ProblemsIfNew.
-func checkBodies(c cluster.Cluster, opt Options, p *cluster.Problems) (ifNew cluster.Problems) {
+func checkBodies(c cluster.Cluster, opt Options, p *input.Problems) (ifNew input.Problems) {
 	for _, s := range opt.sources(c) {
 		body, ok := opt.Bodies[s.Field]
 		if !ok || s.Archive {
@@ -49,7 +51,7 @@ func checkBodies(c cluster.Cluster, opt Options, p *cluster.Problems) (ifNew clu
 }
 
 // checkManifest checks that a manifest consists of Kubernetes objects with names.
-func checkManifest(field string, body []byte, p *cluster.Problems) {
+func checkManifest(field string, body []byte, p *input.Problems) {
 	docs, err := documents(body)
 	switch {
 	case err != nil:
@@ -75,29 +77,29 @@ func checkManifest(field string, body []byte, p *cluster.Problems) {
 
 // Objects returns the objects of a manifest, also those in lists, in its order. The error says where it is not YAML,
 // and quotes nothing.
-func Objects(manifest []byte) ([]cluster.ObjectChange, error) {
+func Objects(manifest []byte) ([]live.ObjectChange, error) {
 	docs, err := documents(manifest)
 	if err != nil {
 		return nil, err
 	}
-	var out []cluster.ObjectChange
+	var out []live.ObjectChange
 	for _, d := range docs {
 		out = append(out, objectsIn(d)...)
 	}
 	return out, nil
 }
 
-func objectsIn(n *yaml.Node) []cluster.ObjectChange {
+func objectsIn(n *yaml.Node) []live.ObjectChange {
 	if n.Kind == yaml.AliasNode && n.Alias != nil {
 		n = n.Alias
 	}
 	kind, items := textAt(n, "kind"), nodeAt(n, "items")
 	if items == nil || !strings.HasSuffix(kind, "List") {
-		return []cluster.ObjectChange{{
+		return []live.ObjectChange{{
 			APIVersion: textAt(n, "apiVersion"), Kind: kind, Namespace: textAt(n, "metadata", "namespace"), Name: textAt(n, "metadata", "name"),
 		}}
 	}
-	var out []cluster.ObjectChange
+	var out []live.ObjectChange
 	for _, item := range items.Content {
 		out = append(out, objectsIn(item)...)
 	}

@@ -9,7 +9,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // splitContract is the minor of the contract since which most settings have documents of their own.
@@ -38,8 +39,8 @@ const (
 
 // movedSettings has a path before those that contain it.
 var movedSettings = []movedSetting{
-	{path: "machine.network.hostname", noForm: true, note: cluster.OwnNodeNames, always: true},
-	{path: "machine.features.stableHostname", noForm: true, note: cluster.OwnNodeNames, always: true},
+	{path: "machine.network.hostname", noForm: true, note: validate.OwnNodeNames, always: true},
+	{path: "machine.features.stableHostname", noForm: true, note: validate.OwnNodeNames, always: true},
 	{path: "machine.time.disabled", kind: "TimeSyncConfig", to: "enabled", opposite: true, always: true},
 	{path: "machine.time.bootTimeout", kind: "TimeSyncConfig", to: "bootTimeout", always: true},
 	{path: "machine.time", kind: "TimeSyncConfig", convert: timeServers, always: true},
@@ -104,8 +105,8 @@ func (m movedSetting) newerKey() string {
 
 // adviseForms says how to write the settings of refused patches that have the form of another contract. It takes them out of
 // bodies, so that what else is wrong with these patches can be found.
-func adviseForms(contract uint64, bodies map[string][]byte, refused cluster.Problems) cluster.Problems {
-	var out cluster.Problems
+func adviseForms(contract uint64, bodies map[string][]byte, refused input.Problems) input.Problems {
+	var out input.Problems
 	var fields []string
 	for _, p := range refused {
 		docs, err := documents(bodies[p.Field])

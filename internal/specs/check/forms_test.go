@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	person "github.com/ichor-project/ichor/testsuite/advice"
 )
 
@@ -146,12 +147,12 @@ func load(t *testing.T, text string) config.Provider {
 	return c
 }
 
-func adviceFor(patch string) cluster.Problems {
-	return adviseForms(splitContract, map[string][]byte{"patch": []byte(patch)}, cluster.Problems{{Field: "patch"}})
+func adviceFor(patch string) input.Problems {
+	return adviseForms(splitContract, map[string][]byte{"patch": []byte(patch)}, input.Problems{{Field: "patch"}})
 }
 
 // followed returns the patches that people write after the advice: those that have to come earlier, and one with all documents.
-func followed(advice cluster.Problems) (patches []string) {
+func followed(advice input.Problems) (patches []string) {
 	var docs []string
 	for _, p := range advice {
 		for _, m := range regexp.MustCompile(`(write the patch as|an earlier patch is) (\{[^;]*\})`).FindAllStringSubmatch(p.Reason, -1) {
@@ -226,7 +227,7 @@ func TestAdviceForTheOlderContractTurnsTheValueRound(t *testing.T) {
 	want := settingsOf(renderer(t, "v1.14")(patch))
 	person.Follow(t, person.Person{
 		Sees: func() string {
-			return adviseForms(oldestTalos, map[string][]byte{"patch": []byte(patch)}, cluster.Problems{{Field: "patch"}}).Error()
+			return adviseForms(oldestTalos, map[string][]byte{"patch": []byte(patch)}, input.Problems{{Field: "patch"}}).Error()
 		},
 		Types: func(words []string) string {
 			patch = strings.ReplaceAll(words[1], ".", ": {") + " " + words[2] + strings.Repeat("}", strings.Count(words[1], "."))

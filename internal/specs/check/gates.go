@@ -6,11 +6,12 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/gatecel"
 )
 
 // Gates finds the gates that have a valid form and can be evaluated on no cluster. field is the path of the list.
-func Gates(field string, gates []cluster.Gate) (out cluster.Problems) {
+func Gates(field string, gates []cluster.Gate) (out input.Problems) {
 	for i, g := range gates {
 		if g.Expression != "" {
 			if _, err := gatecel.Compile(g.Expression); err != nil {
@@ -30,7 +31,7 @@ func Gates(field string, gates []cluster.Gate) (out cluster.Problems) {
 }
 
 // GatesOf is Gates for those of a spec. They are ProblemsIfNew.
-func GatesOf(s cluster.Spec) cluster.Problems {
+func GatesOf(s cluster.Spec) input.Problems {
 	if s.Updates == nil {
 		return nil
 	}

@@ -8,11 +8,13 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // checkPatch checks the form of a config patch, and finds settings that Talos accepts and that keep a node
 // from working. Settings that Talos does not accept are found by rendering (Options.Patches).
-func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p, ifNew *cluster.Problems) {
+func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p, ifNew *input.Problems) {
 	if isCloudInit(body) {
 		p.Add(s.Field, "is cloud-init user data; write a strategic merge patch for Talos")
 		return
@@ -55,7 +57,7 @@ type patchCheck struct {
 	source cluster.NamedSource
 	// talos is the minor version of the spec; 0 when it is not valid.
 	talos    uint64
-	problems *cluster.Problems
+	problems *input.Problems
 }
 
 func (w patchCheck) add(format string, args ...any) { w.problems.Add(w.source.Field, format, args...) }
@@ -80,8 +82,8 @@ func (w patchCheck) labels(d *yaml.Node) {
 	}
 	labels, path := setting(d, []string{"machine", "nodeLabels"}, "KubeNodeConfig", "labels")
 	for key, value := range pairs(labels) {
-		if why := cluster.ForbiddenLabel(key); why != "" && value.Kind == yaml.ScalarNode {
-			w.add("%s %s", cluster.JoinField(path, key), why)
+		if why := validate.ForbiddenLabel(key); why != "" && value.Kind == yaml.ScalarNode {
+			w.add("%s %s", input.JoinField(path, key), why)
 		}
 	}
 }
@@ -111,7 +113,7 @@ func (w patchCheck) kubeletLabels(d *yaml.Node) {
 	}
 	for pair := range strings.SplitSeq(strings.Join(values, ","), ",") {
 		key, _, _ := strings.Cut(strings.TrimSpace(pair), "=")
-		if why := cluster.ForbiddenLabel(key); why != "" {
+		if why := validate.ForbiddenLabel(key); why != "" {
 			w.add("the kubelet's flag node-labels: %s %s", key, why)
 		}
 	}

@@ -10,18 +10,20 @@ import (
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // withPoolRules corrects the problems of a spec by whether its provider takes machines from a pool. What does not apply to that
 // provider has no other problems.
-func withPoolRules(s cluster.Spec, opt Options, known cluster.Problems) cluster.Problems {
+func withPoolRules(s cluster.Spec, opt Options, known input.Problems) input.Problems {
 	k, ok := catalog.In(opt.clouds(), s.Cloud.Provider)
-	var own cluster.Problems
+	var own input.Problems
 	switch {
 	case !ok:
 	case k.Pool:
 		own = append(needsOfPool(s), notOnPool(s)...)
-		known = slices.DeleteFunc(known, func(p cluster.Problem) bool {
+		known = slices.DeleteFunc(known, func(p input.Problem) bool {
 			return p.Field == "spec.cloud.credentials" || p.Field == "spec.cloud.zone" && s.Cloud.Zone == ""
 		})
 	default:
@@ -35,7 +37,7 @@ func withPoolRules(s cluster.Spec, opt Options, known cluster.Problems) cluster.
 	return own.With(known)
 }
 
-func needsOfPool(s cluster.Spec) (p cluster.Problems) {
+func needsOfPool(s cluster.Spec) (p input.Problems) {
 	if !s.Cloud.HasPool() {
 		p.Add(cluster.PoolField, "is required: the file that lists the machines, for example {file: pool.yaml}")
 	}
@@ -49,7 +51,7 @@ func needsOfPool(s cluster.Spec) (p cluster.Problems) {
 }
 
 // notOnPool refuses the settings of clouds. A normalised spec has the default of diskGiB.
-func notOnPool(s cluster.Spec) (p cluster.Problems) {
+func notOnPool(s cluster.Spec) (p input.Problems) {
 	refuse := func(given bool, field, why string) {
 		if given {
 			p.Add(field, "does not apply to a pool, %s", why)
@@ -79,8 +81,8 @@ func notOnPool(s cluster.Spec) (p cluster.Problems) {
 }
 
 // PoolProblems returns the problems of the file of a pool as those of the spec that names it.
-func PoolProblems(file string, err error) (out cluster.Problems) {
-	inner, _ := errors.AsType[cluster.Problems](err)
+func PoolProblems(file string, err error) (out input.Problems) {
+	inner, _ := errors.AsType[input.Problems](err)
 	for _, p := range inner {
 		out.Add(cluster.PoolField, "in %s, %s", cmp.Or(file, "the pool"), p)
 	}
@@ -88,15 +90,15 @@ func PoolProblems(file string, err error) (out cluster.Problems) {
 }
 
 // reviewPool holds the pool against the spec, if the caller has it. The result has the patches of its machines among the bodies.
-func reviewPool(c cluster.Cluster, opt Options, known cluster.Problems) (cluster.Review, Options) {
-	var out cluster.Review
+func reviewPool(c cluster.Cluster, opt Options, known input.Problems) (validate.Review, Options) {
+	var out validate.Review
 	body, ok := opt.Bodies[cluster.PoolField]
 	if !ok || known.Has(cluster.PoolField) {
 		return out, opt
 	}
 	pool, err := decode.StoredPool(body)
 	if err != nil {
-		return cluster.Review{Problems: PoolProblems(c.Spec.Cloud.Pool.File, err)}, opt
+		return validate.Review{Problems: PoolProblems(c.Spec.Cloud.Pool.File, err)}, opt
 	}
 	for _, m := range pool.Spec.Machines {
 		if vip := c.Spec.Endpoint.VIP; vip != "" && (vip == m.Address || vip == m.StaticAddress) {
@@ -144,7 +146,7 @@ func (s stock) take(flavor string, zones []string, n int) (taken int) {
 }
 
 // enoughMachines finds flavors that the pool lacks, and groups for whose initial sizes it is too small even if no other cluster uses it.
-func enoughMachines(s cluster.Spec, pool cluster.Pool) (p cluster.Problems) {
+func enoughMachines(s cluster.Spec, pool cluster.Pool) (p input.Problems) {
 	left, flavors := stock{}, map[string]bool{}
 	for _, m := range pool.Spec.Machines {
 		left[[2]string{m.Flavor, m.Zone}]++

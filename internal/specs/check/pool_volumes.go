@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // volumeDocument is what the warning needs of a document of a patch.
@@ -21,7 +22,7 @@ type volumeKey struct {
 }
 
 // reviewLockedVolumes warns of the volumes on a pool that do not outlast the reset of their machine.
-func reviewLockedVolumes(c cluster.Cluster, opt Options) (out cluster.Review) {
+func reviewLockedVolumes(c cluster.Cluster, opt Options) (out validate.Review) {
 	if !catalog.Of(c.Spec.Cloud).Resets {
 		return out
 	}

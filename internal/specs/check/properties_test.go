@@ -15,6 +15,8 @@ import (
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/specs/check"
 )
 
@@ -55,7 +57,7 @@ func TestAllProblemsComeAtOnceInTheOrderOfTheSpec(t *testing.T) {
 	}
 }
 
-func lines(p cluster.Problems) (out []int) {
+func lines(p input.Problems) (out []int) {
 	for _, x := range p {
 		out = append(out, x.Line)
 	}
@@ -93,7 +95,7 @@ func TestOtherCloudsHaveOtherLimits(t *testing.T) {
 		t.Errorf("a cloud without limits finds %v", p)
 	}
 	p := check.Spec(c, check.Options{Clouds: []catalog.Cloud{{Name: "other", MinDiskGiB: 40, Zones: []string{"lpg1"}}, {Name: "second"}}})
-	want := cluster.Problems{problem("spec.nodeGroups[1].zone", "other has no such zone; it has lpg1")}
+	want := input.Problems{problem("spec.nodeGroups[1].zone", "other has no such zone; it has lpg1")}
 	if diff := cmp.Diff(want, p); diff != "" {
 		t.Errorf("problems (-want +got):\n%s", diff)
 	}
@@ -101,17 +103,17 @@ func TestOtherCloudsHaveOtherLimits(t *testing.T) {
 
 func TestPatchesAreTriedUnlessVersionsAreWrong(t *testing.T) {
 	bodies := map[string][]byte{"spec.nodeGroups[1].patches[0]": []byte("machine: {}")}
-	opt := check.Options{Bodies: bodies, Patches: func(c cluster.Cluster, _ map[string][]byte) (cluster.Review, error) {
+	opt := check.Options{Bodies: bodies, Patches: func(c cluster.Cluster, _ map[string][]byte) (validate.Review, error) {
 		if c.Spec.Talos.Contract == "" {
 			t.Error("the spec is not normalised")
 		}
-		return cluster.Review{Problems: cluster.Problems{problem("spec.nodeGroups[1].patches[0]", "does not fit")}},
+		return validate.Review{Problems: input.Problems{problem("spec.nodeGroups[1].patches[0]", "does not fit")}},
 			fault.New(fault.Internal, "render", "out of luck")
 	}}
-	patched := func(edits ...string) cluster.Problems {
+	patched := func(edits ...string) input.Problems {
 		return check.Spec(decoded(t, edit(t, append(edits, "max: 4", "max: 4\n    patches: [{file: p}]"))), opt)
 	}
-	want := cluster.Problems{
+	want := input.Problems{
 		problem("spec.nodeGroups[1].patches[0]", "does not fit"),
 		problem("spec", "the config patches cannot be checked: render: out of luck"),
 	}

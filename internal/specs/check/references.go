@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -72,8 +73,8 @@ func IsChain(k catalog.Cloud, ref string) bool {
 }
 
 // References checks the references to secrets. It is part of Review.
-func References(s cluster.Spec, opt Options) cluster.Review {
-	var out cluster.Review
+func References(s cluster.Spec, opt Options) validate.Review {
+	var out validate.Review
 	k, _ := catalog.In(opt.clouds(), s.Cloud.Provider)
 	credentials := map[string]bool{"spec.cloud.credentials": true}
 	for i, secret := range s.Secrets {

@@ -6,10 +6,12 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // reviewRendered tries the patches, also if the rest of the spec has problems, so that one answer has them all.
-func reviewRendered(c cluster.Cluster, opt Options, known cluster.Problems) cluster.Review {
+func reviewRendered(c cluster.Cluster, opt Options, known input.Problems) validate.Review {
 	bodies := map[string][]byte{}
 	for field, docs := range patchesOf(opt.sources(c), opt.Bodies) {
 		if len(docs) > 0 {
@@ -22,7 +24,7 @@ func reviewRendered(c cluster.Cluster, opt Options, known cluster.Problems) clus
 		bodies[cluster.PoolField] = opt.Bodies[cluster.PoolField]
 	}
 	if opt.Patches == nil || len(bodies) == 0 || slices.ContainsFunc([]string{"spec.talos.version", "spec.talos.contract", "spec.kubernetes"}, known.Has) {
-		return cluster.Review{}
+		return validate.Review{}
 	}
 	c = renderable(c, known)
 	out, err := opt.Patches(c, bodies)
@@ -55,7 +57,7 @@ func patchesOf(all []cluster.NamedSource, bodies map[string][]byte) map[string][
 }
 
 // renderable returns a normalised spec without the mistakes that would keep its configs from being rendered.
-func renderable(c cluster.Cluster, known cluster.Problems) cluster.Cluster {
+func renderable(c cluster.Cluster, known input.Problems) cluster.Cluster {
 	n := &c.Spec.Network
 	if known.Has("metadata") {
 		c.Metadata.Name = "check"

@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // hasZoneSubnets reports whether a network of the cloud consists of subnets for zones.
 func (k cloudLimits) hasZoneSubnets() bool { return k.ZoneBits > 0 }
 
 // subnets checks that the cloud has the kind of subnets that a spec names, and that a public load balancer of private nodes has its own.
-func (k cloudLimits) subnets(s cluster.Spec, p *cluster.Problems) {
+func (k cloudLimits) subnets(s cluster.Spec, p *input.Problems) {
 	const field = "spec.endpoint.loadBalancer.subnets"
 	if s.Network.PrivateNodes && !k.PrivateNodes {
 		p.Add("spec.network.privateNodes", "is not offered on %s; remove it", k.Name)

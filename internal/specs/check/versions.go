@@ -10,6 +10,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 )
 
@@ -101,7 +103,7 @@ func quoted(s string) string {
 var versionLike = regexp.MustCompile(`^v?[0-9]+\.[-.0-9a-z ]{0,20}$`)
 
 // checkVersions checks Talos, the contract and Kubernetes against each other.
-func checkVersions(s cluster.Spec, p *cluster.Problems) {
+func checkVersions(s cluster.Spec, p *input.Problems) {
 	known := knownTalos()
 	talos, talosOK := checkTalosVersion(s.Talos.Version, known, p)
 	if s.Talos.Contract != "" {
@@ -126,9 +128,9 @@ func checkVersions(s cluster.Spec, p *cluster.Problems) {
 }
 
 // reviewRelease finds a version of Kubernetes that does not exist, or may not.
-func reviewRelease(s cluster.Spec, known cluster.Problems) cluster.Review {
+func reviewRelease(s cluster.Spec, known input.Problems) validate.Review {
 	const field = "spec.kubernetes.version"
-	var out cluster.Review
+	var out validate.Review
 	switch why, never := outdated.UnknownKubernetes(s.Kubernetes.Version); {
 	case why == "" || known.Has(field):
 	case never:
@@ -139,7 +141,7 @@ func reviewRelease(s cluster.Spec, known cluster.Problems) cluster.Review {
 	return out
 }
 
-func checkTalosVersion(version string, known minorRange, p *cluster.Problems) (cluster.Version, bool) {
+func checkTalosVersion(version string, known minorRange, p *input.Problems) (cluster.Version, bool) {
 	const field = "spec.talos.version"
 	if version == "" {
 		return cluster.Version{}, false // reported as missing
@@ -158,7 +160,7 @@ func checkTalosVersion(version string, known minorRange, p *cluster.Problems) (c
 	return v, false
 }
 
-func checkContract(text string, talos cluster.Version, talosOK bool, known minorRange, p *cluster.Problems) {
+func checkContract(text string, talos cluster.Version, talosOK bool, known minorRange, p *input.Problems) {
 	const field = "spec.talos.contract"
 	c, ok := cluster.ParseVersion(text)
 	if !ok || cluster.MinorOf(text) != text {

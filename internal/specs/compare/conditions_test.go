@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 func TestEffectsThatDependOnTheRest(t *testing.T) {
@@ -74,7 +75,7 @@ func TestEffectsThatDependOnTheRest(t *testing.T) {
 					got = append(got, string(c.Effect))
 				}
 			}
-			if err != nil || strings.Join(got, " ") != tc.effects || !strings.Contains(fmt.Sprint(cluster.RefusedConfigs(groups)), tc.advice) {
+			if err != nil || strings.Join(got, " ") != tc.effects || !strings.Contains(fmt.Sprint(live.RefusedConfigs(groups)), tc.advice) {
 				t.Errorf("%s, from %q to %q: %+v, %v, want %s and %q", version, tc.was, tc.want, groups, err, tc.effects, tc.advice)
 			}
 		}
@@ -87,7 +88,7 @@ func TestIssuerMovesToTheControlPlanes(t *testing.T) {
 	rec, from := patchedCluster(t, v13, patch, patch)
 	want := rec.Spec
 	want.Talos.Patches, want.ControlPlane.Patches = nil, sourcesOf(patch)
-	if groups, err := Patches(t.Context(), rec, want, from); err != nil || len(cluster.RefusedConfigs(groups)) > 0 {
+	if groups, err := Patches(t.Context(), rec, want, from); err != nil || len(live.RefusedConfigs(groups)) > 0 {
 		t.Errorf("%+v, %v", groups, err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -21,13 +21,13 @@ func NeedsReboot(from, to secrets.Value, talosVersion string) (bool, error) {
 // etcd or the node. Error: Internal when one cannot be read.
 func KeepsAPI(from, to secrets.Value, talosVersion string) (bool, error) {
 	changes, err := changesBetween(from, to, talosVersion)
-	mayRestart := func(c cluster.ConfigChange) bool {
-		return c.Effect != cluster.ConfigAtOnce || !machineconfig.KeepsAPI(c.Path)
+	mayRestart := func(c live.ConfigChange) bool {
+		return c.Effect != live.ConfigAtOnce || !machineconfig.KeepsAPI(c.Path)
 	}
 	return err == nil && !slices.ContainsFunc(changes, mayRestart), err
 }
 
-func changesBetween(from, to secrets.Value, talosVersion string) ([]cluster.ConfigChange, error) {
+func changesBetween(from, to secrets.Value, talosVersion string) ([]live.ConfigChange, error) {
 	was, err := configFields(from)
 	if err != nil {
 		return nil, err
@@ -39,8 +39,8 @@ func changesBetween(from, to secrets.Value, talosVersion string) ([]cluster.Conf
 	return configChanges(was, will, talosVersion), nil
 }
 
-func reboots(changes []cluster.ConfigChange) bool {
-	return slices.ContainsFunc(changes, func(c cluster.ConfigChange) bool { return c.Effect == cluster.ConfigReboot })
+func reboots(changes []live.ConfigChange) bool {
+	return slices.ContainsFunc(changes, func(c live.ConfigChange) bool { return c.Effect == live.ConfigReboot })
 }
 
 // configFields reads a machine config, without the fields that say nothing: those that are null, and empty sections.
@@ -88,8 +88,8 @@ func (f fields) has(above string) bool {
 }
 
 // configChanges returns the paths in which two configs differ, sorted, with their effects on a version of Talos.
-func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange {
-	var out []cluster.ConfigChange
+func configChanges(was, will fields, talosVersion string) []live.ConfigChange {
+	var out []live.ConfigChange
 	wasAlike, willAlike := was.inDocuments(), will.inDocuments()
 	for _, path := range keys(was, will) {
 		doc := documentOf(path)
@@ -100,18 +100,18 @@ func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange
 		}
 		a, b := was.at(path), will.at(path)
 		rule := machineconfig.RuleOf(path, talosVersion)
-		c := cluster.ConfigChange{Path: path, Effect: rule.Effect}
+		c := live.ConfigChange{Path: path, Effect: rule.Effect}
 		switch {
 		case !differ(wasAlike, willAlike, asDocument(path)): // only its form changes, for which Talos v1.13 asks for a reboot
-			c.Effect = cluster.ConfigReboot
+			c.Effect = live.ConfigReboot
 		case rule.Existing && (!was.has(doc) || !will.has(doc)), rule.Removable && b == nil:
-			c.Effect = cluster.ConfigAtOnce
+			c.Effect = live.ConfigAtOnce
 		case holds(rule.Unless, was, will, path):
-			c.Effect = cmp.Or(rule.Otherwise, cluster.ConfigAtOnce)
+			c.Effect = cmp.Or(rule.Otherwise, live.ConfigAtOnce)
 		case rule.Restorable && a == nil:
-			c.Effect = cluster.ConfigReboot
+			c.Effect = live.ConfigReboot
 		case rule.KeepOne && (a == nil || b == nil || len(without(a.items, b.items)) == len(a.items)):
-			c.Effect = cluster.ConfigNewMachine
+			c.Effect = live.ConfigNewMachine
 		}
 		hidden := a.mayBeSecret() || b.mayBeSecret()
 		c.From, c.To = a.inPlan(hidden), b.inPlan(hidden)

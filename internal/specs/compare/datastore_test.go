@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // An older release has given the patch to all control planes.
@@ -26,7 +26,7 @@ func TestRefusedPatchesCanBeRemoved(t *testing.T) {
 			want := rec.Spec
 			rec.Spec.ControlPlane.Patches = sourcesOf(tc.patch)
 			groups, err := Patches(t.Context(), rec, want, from)
-			if err != nil || len(groups) != 1 || len(cluster.RefusedConfigs(groups)) > 0 || strings.Contains(fmt.Sprint(groups), password) {
+			if err != nil || len(groups) != 1 || len(live.RefusedConfigs(groups)) > 0 || strings.Contains(fmt.Sprint(groups), password) {
 				t.Errorf("%+v, %v", groups, err)
 			}
 		})
@@ -40,7 +40,7 @@ func TestTheDataOfKubernetesStaysWhereItIs(t *testing.T) {
 		rec, from := patchedCluster(t, v13, "", "")
 		want := rec.Spec
 		want.ControlPlane.Patches = sourcesOf(patch)
-		if groups, err := Patches(t.Context(), rec, want, from); err != nil || len(cluster.RefusedConfigs(groups)) == 0 {
+		if groups, err := Patches(t.Context(), rec, want, from); err != nil || len(live.RefusedConfigs(groups)) == 0 {
 			t.Errorf("%s: %+v, %v", patch, groups, err)
 		}
 	}

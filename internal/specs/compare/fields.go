@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // value is one field: text, or the elements of a list.
@@ -83,7 +83,7 @@ func (f fields) add(path string, node any) {
 	switch n := node.(type) {
 	case map[string]any:
 		for _, key := range slices.Sorted(maps.Keys(n)) {
-			f.add(cluster.JoinField(path, key), n[key])
+			f.add(input.JoinField(path, key), n[key])
 		}
 		if len(n) == 0 {
 			f[path] = value{text: "{}"}

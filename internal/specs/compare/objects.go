@@ -12,6 +12,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // keptPolicy is the annotation with which charts say that an object stays when they are removed.
@@ -19,7 +21,7 @@ const keptPolicy = "helm.sh/resource-policy"
 
 // object is an object of a manifest with its fields.
 type object struct {
-	cluster.ObjectChange
+	live.ObjectChange
 	fields fields
 	// kept says that the object stays when no manifest has it any more.
 	kept bool
@@ -27,7 +29,7 @@ type object struct {
 
 // Objects returns the objects that manifests after a change create, change, and lack, in the order of the manifests. Of the
 // values of fields only images, replicas and resources are named, since others may be secrets. It is not known here what the cluster has.
-func Objects(before, after [][]byte) ([]cluster.ObjectChange, error) {
+func Objects(before, after [][]byte) ([]live.ObjectChange, error) {
 	was, err := objectsIn(before)
 	if err != nil {
 		return nil, err
@@ -39,11 +41,11 @@ func Objects(before, after [][]byte) ([]cluster.ObjectChange, error) {
 	find := func(list []object, o object) int {
 		return slices.IndexFunc(list, func(other object) bool { return other.id() == o.id() })
 	}
-	var out []cluster.ObjectChange
+	var out []live.ObjectChange
 	for _, o := range will {
 		i := find(was, o)
-		if o.Change = cluster.ChangeCreated; i >= 0 {
-			o.Change, o.Fields = cluster.ChangeChanged, changedPaths(was[i].fields, o.fields)
+		if o.Change = live.ChangeCreated; i >= 0 {
+			o.Change, o.Fields = live.ChangeChanged, changedPaths(was[i].fields, o.fields)
 		}
 		if i < 0 || len(o.Fields) > 0 {
 			out = append(out, o.ObjectChange)
@@ -51,8 +53,8 @@ func Objects(before, after [][]byte) ([]cluster.ObjectChange, error) {
 	}
 	for _, o := range was {
 		if find(will, o) < 0 {
-			if o.Change = cluster.ChangeDeleted; o.kept || cluster.IsKeptKind(o.Kind) {
-				o.Change = cluster.ChangeLeft
+			if o.Change = live.ChangeDeleted; o.kept || cluster.IsKeptKind(o.Kind) {
+				o.Change = live.ChangeLeft
 			}
 			out = append(out, o.ObjectChange)
 		}
@@ -84,8 +86,8 @@ func objectsIn(manifests [][]byte) ([]object, error) {
 			} {
 				*to = o.fields[path].text
 			}
-			policy := o.fields[cluster.JoinField("metadata.annotations", keptPolicy)]
-			hook := o.fields[cluster.JoinField("metadata.annotations", cluster.HookAnnotation)]
+			policy := o.fields[input.JoinField("metadata.annotations", keptPolicy)]
+			hook := o.fields[input.JoinField("metadata.annotations", cluster.HookAnnotation)]
 			o.kept = policy.text == "keep" || hook.text != "" && !cluster.RunsOnce(o.Kind)
 			out = append(out, o)
 		}

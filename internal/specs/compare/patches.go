@@ -13,6 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -32,7 +34,7 @@ type Existing interface {
 // when machines are replaced. Of a new group only refused changes are listed. A node with patches of its own follows its group, if it
 // changes in another way.
 // Errors: Invalid when a patch cannot be applied; those of from.
-func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Existing) ([]cluster.GroupConfig, error) {
+func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Existing) ([]live.GroupConfig, error) {
 	k := patchCheck{rec: rec, want: want, from: from, isRun: map[string]bool{}, configs: map[string]map[string]secrets.Value{}}
 	var err error
 	if k.had, k.gets, err = Pools(ctx, rec.Spec, want, from); err != nil {
@@ -55,9 +57,9 @@ func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Ex
 			return nil, err
 		}
 	}
-	var out []cluster.GroupConfig
+	var out []live.GroupConfig
 	for _, g := range all {
-		var changes []cluster.ConfigChange
+		var changes []live.ConfigChange
 		for _, c := range g.changes {
 			if g.refuses(c) && !k.isRun[g.wish(c)] {
 				c.Patch, c.Refusal = k.refusal(g, c)
@@ -67,7 +69,7 @@ func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Ex
 			}
 		}
 		if len(changes) > 0 && !g.repeats(changes, out) {
-			out = append(out, cluster.GroupConfig{
+			out = append(out, live.GroupConfig{
 				Group: g.group, Node: g.node, Changes: changes, Reboots: reboots(changes), Replaces: g.replaces, Trial: g.trial(all),
 			})
 		}
@@ -122,21 +124,21 @@ type groupChange struct {
 	after   []cluster.Patch
 	was     fields
 	will    fields
-	changes []cluster.ConfigChange
+	changes []live.ConfigChange
 	// network is the result of networkChange; empty for a new group.
 	network string
 	// replaces is nil unless a change needs new machines.
-	replaces *cluster.Replacement
+	replaces *live.Replacement
 }
 
-func (g groupChange) refuses(c cluster.ConfigChange) bool {
-	return c.Effect == cluster.ConfigFixed || c.Effect == cluster.ConfigNewMachine && !g.isNew && !replaces(c) || g.outlastsReset(c)
+func (g groupChange) refuses(c live.ConfigChange) bool {
+	return c.Effect == live.ConfigFixed || c.Effect == live.ConfigNewMachine && !g.isNew && !replaces(c) || g.outlastsReset(c)
 }
 
 // wish identifies a path with its wanted value. What is fixed belongs to the whole cluster, the rest to the group.
-func (g groupChange) wish(c cluster.ConfigChange) string {
+func (g groupChange) wish(c live.ConfigChange) string {
 	v := g.will[c.Path]
-	if c.Effect == cluster.ConfigFixed {
+	if c.Effect == live.ConfigFixed {
 		return fmt.Sprintf("%q %q %q", c.Path, v.text, v.items)
 	}
 	return g.subject() + " " + c.Path
@@ -223,7 +225,7 @@ func (k *patchCheck) render(ctx context.Context, role cluster.Role, g groupChang
 // ask finds out which of the refused values of a group its nodes run, and which nodes have to be replaced. For a new group it asks
 // those of the other node groups.
 func (k *patchCheck) ask(ctx context.Context, g *groupChange, all []groupChange) error {
-	var r cluster.Replacement
+	var r live.Replacement
 	if i := slices.IndexFunc(g.changes, replaces); i >= 0 && !g.isNew {
 		r.For, g.replaces = g.changes[i], &r
 	} else if !slices.ContainsFunc(g.changes, g.refuses) {
@@ -259,7 +261,7 @@ func (k *patchCheck) ask(ctx context.Context, g *groupChange, all []groupChange)
 }
 
 // refusal returns the patch that causes a change, and why the change is refused.
-func (k *patchCheck) refusal(g groupChange, c cluster.ConfigChange) (patch, reason string) {
+func (k *patchCheck) refusal(g groupChange, c live.ConfigChange) (patch, reason string) {
 	does, undo := "changes", "revert it"
 	if field, line := setBy(g.after, g.before, c.Path); field != "" {
 		patch, does = field, fmt.Sprintf("its line %d changes", line)
@@ -313,7 +315,7 @@ func lineOf(node *yaml.Node, at, path string) int {
 	}
 	for i := 0; node.Kind == yaml.MappingNode && i+1 < len(node.Content); i += 2 {
 		key, value := node.Content[i], node.Content[i+1]
-		below := cluster.JoinField(at, key.Value)
+		below := input.JoinField(at, key.Value)
 		if within(path, below) && (value.Kind != yaml.MappingNode || below == path) {
 			return key.Line
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -96,12 +97,12 @@ func (k *patchCheck) nodesOf(ctx context.Context, g groupChange, all []groupChan
 
 // subject names what gets a change, as the trials of a rollout do.
 func (g groupChange) subject() string {
-	return cluster.GroupConfig{Group: g.group, Node: g.node}.Subject()
+	return live.GroupConfig{Group: g.group, Node: g.node}.Subject()
 }
 
 // repeats reports whether the changes of a node are only those of its group.
-func (g groupChange) repeats(changes []cluster.ConfigChange, listed []cluster.GroupConfig) bool {
-	return g.node != "" && g.replaces == nil && slices.ContainsFunc(listed, func(o cluster.GroupConfig) bool {
+func (g groupChange) repeats(changes []live.ConfigChange, listed []live.GroupConfig) bool {
+	return g.node != "" && g.replaces == nil && slices.ContainsFunc(listed, func(o live.GroupConfig) bool {
 		return o.Group == g.group && o.Node == "" && slices.Equal(o.Changes, changes)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -112,7 +113,7 @@ func TestEffectsOfPatches(t *testing.T) {
 			for _, g := range groups {
 				for _, c := range g.Changes {
 					got = append(got, string(c.Effect))
-					refused := c.Effect == cluster.ConfigFixed || c.Effect == cluster.ConfigNewMachine && strings.HasPrefix(c.Path, "machine.install")
+					refused := c.Effect == live.ConfigFixed || c.Effect == live.ConfigNewMachine && strings.HasPrefix(c.Path, "machine.install")
 					if refused != strings.HasPrefix(c.Refusal, "its line ") {
 						t.Errorf("%+v", c)
 					}
@@ -123,7 +124,7 @@ func TestEffectsOfPatches(t *testing.T) {
 			}
 		})
 	}
-	if rule := machineconfig.RuleOf("LaterConfig[a].b", v14); rule.Effect != cluster.ConfigReboot {
+	if rule := machineconfig.RuleOf("LaterConfig[a].b", v14); rule.Effect != live.ConfigReboot {
 		t.Errorf("an unknown path: %+v", rule)
 	}
 }
@@ -244,7 +245,7 @@ func TestRefusedPatches(t *testing.T) {
 			want.NodeGroups = []cluster.NodeGroup{{Name: "web"}, {Name: "new", Patches: sourcesOf(tc.newGroup)}}
 			groups, err := Patches(t.Context(), rec, want, from)
 			var got []string
-			for _, r := range cluster.RefusedConfigs(groups) {
+			for _, r := range live.RefusedConfigs(groups) {
 				text, _, _ := strings.Cut(fmt.Sprint(r), ",")
 				got = append(got, text)
 			}
@@ -274,7 +275,7 @@ func TestAdviceForSettingsOfTheInstaller(t *testing.T) {
 	want := rec.Spec
 	want.Talos.Patches = sourcesOf("machine: {install: {extraKernelArgs: [a], grubUseUKICmdline: false}}")
 	groups, err := Patches(t.Context(), rec, want, from)
-	if got := fmt.Sprint(cluster.RefusedConfigs(groups)); err != nil || !strings.Contains(got, "spec.talos.schematic") {
+	if got := fmt.Sprint(live.RefusedConfigs(groups)); err != nil || !strings.Contains(got, "spec.talos.schematic") {
 		t.Errorf("%s, %v", got, err)
 	}
 }

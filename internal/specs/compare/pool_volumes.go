@@ -8,7 +8,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // dataVolumePath matches the settings of volumes that a reset does not wipe.
@@ -16,7 +16,7 @@ var dataVolumePath = regexp.MustCompile(`^((User|Raw|Swap)VolumeConfig|RAIDArray
 
 // outlastsReset reports whether a change needs a new volume, which a machine of a pool does not get: it comes back with its partitions, and Talos
 // finds them by their labels.
-func (g groupChange) outlastsReset(c cluster.ConfigChange) bool {
+func (g groupChange) outlastsReset(c live.ConfigChange) bool {
 	return g.resets && !g.isNew && replaces(c) && dataVolumePath.MatchString(c.Path) && !g.grows(c.Path)
 }
 
@@ -37,7 +37,7 @@ func (g groupChange) grows(path string) bool {
 }
 
 // keptVolumeRefusal says why such a change is refused, and what works.
-func keptVolumeRefusal(c cluster.ConfigChange) string {
+func keptVolumeRefusal(c live.ConfigChange) string {
 	if strings.Contains(c.Path, ".encryption.keys") && c.From != "" && c.To != "" {
 		return "but Talos needs one of the present keys to add another; keep one, and remove it in a later change"
 	}

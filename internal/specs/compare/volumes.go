@@ -7,7 +7,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -57,8 +57,8 @@ func Fit(running, wanted secrets.Value, encrypted map[string]bool) (config secre
 }
 
 // replaces reports whether a change is made by replacing machines.
-func replaces(c cluster.ConfigChange) bool {
-	return c.Effect == cluster.ConfigNewMachine && machineconfig.RuleOf(c.Path, "").Why == ""
+func replaces(c live.ConfigChange) bool {
+	return c.Effect == live.ConfigNewMachine && machineconfig.RuleOf(c.Path, "").Why == ""
 }
 
 // followsVolume reports whether a path turns the encryption of a volume on or off that is so already, or that of a system volume

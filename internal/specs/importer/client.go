@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -21,14 +22,14 @@ import (
 type Client interface {
 	// FirstConfig is talos.Login.Config.
 	FirstConfig(ctx context.Context, login talos.Login, address string) (secrets.Value, error)
-	Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error)
+	Facts(ctx context.Context, bundle secrets.Value, address string) (live.NodeFacts, error)
 	Config(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error)
-	Hardware(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error)
-	EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error)
+	Hardware(ctx context.Context, bundle secrets.Value, address string) (live.Hardware, error)
+	EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (live.EtcdHealth, error)
 	// Discovered is talos.Discovered.
 	Discovered(ctx context.Context, bundle secrets.Value, address string) ([]cluster.DiscoveredNode, error)
 	// KubeNodes lists the Node objects, sorted by name. The endpoint is a URL.
-	KubeNodes(ctx context.Context, bundle secrets.Value, endpoint string) ([]cluster.KubeNode, error)
+	KubeNodes(ctx context.Context, bundle secrets.Value, endpoint string) ([]live.KubeNode, error)
 }
 
 // Network is the Client of real clusters.
@@ -45,7 +46,7 @@ func (Network) Discovered(ctx context.Context, bundle secrets.Value, address str
 }
 
 // KubeNodes implements Client.
-func (Network) KubeNodes(ctx context.Context, bundle secrets.Value, endpoint string) ([]cluster.KubeNode, error) {
+func (Network) KubeNodes(ctx context.Context, bundle secrets.Value, endpoint string) ([]live.KubeNode, error) {
 	kubeconfig, err := pki.Kubeconfig(pki.Access{Bundle: bundle, Cluster: "import", TTL: 10 * time.Minute, Now: time.Now()}, endpoint)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -129,7 +130,7 @@ func specOf(name string, c Cluster, groups []group) cluster.Cluster {
 	out := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: name}, Spec: s}
 	// What a spec cannot hold is left to the patches.
 	try := func(field string, into *string, value string) {
-		if *into = value; out.Validate().Has(field) {
+		if *into = value; validate.Cluster(out).Has(field) {
 			*into = ""
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/clients/talos/derive"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -36,8 +36,8 @@ func generated(nodes int) Cluster {
 		base := must(in.Config(map[bool]machine.Type{true: machine.TypeControlPlane, false: machine.TypeWorker}[i < 3]))
 		n.Config = secrets.NewValue(must(must(configpatcher.Apply(configpatcher.WithConfig(base), []configpatcher.Patch{patch})).Bytes()))
 		n.RunningConfig, n.Object.Version = must(talos.ReadRunning(n.Config)), "v1.35.2"
-		n.Facts = cluster.NodeFacts{Version: "v1.13.5", ConfigSHA256: must(machineconfig.Digest(n.Config))}
-		n.Hardware = cluster.Hardware{Platform: "metal", Arch: "amd64", Links: []cluster.Link{{MAC: fmt.Sprintf("02:00:00:00:00:%02x", i)}}}
+		n.Facts = live.NodeFacts{Version: "v1.13.5", ConfigSHA256: must(machineconfig.Digest(n.Config))}
+		n.Hardware = live.Hardware{Platform: "metal", Arch: "amd64", Links: []live.Link{{MAC: fmt.Sprintf("02:00:00:00:00:%02x", i)}}}
 		c.Nodes = append(c.Nodes, n)
 	}
 	c.Bundle, c.Generation = must(talos.BundleOf(c.Nodes[0].Config)), must(derive.ReadGeneration(c.Nodes[0].Config))

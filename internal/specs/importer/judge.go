@@ -10,6 +10,8 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -38,7 +40,7 @@ func judgeNode(n Node) (out refusals) {
 			out.add("node "+n.Name, format, args...)
 		}
 	}
-	linked := slices.ContainsFunc(n.Hardware.Links, func(l cluster.Link) bool { return l.Name == "siderolink" }) // a kernel argument makes it, too
+	linked := slices.ContainsFunc(n.Hardware.Links, func(l live.Link) bool { return l.Name == "siderolink" }) // a kernel argument makes it, too
 	refuse(n.SideroLink || linked, "it is linked to Omni by SideroLink; %s", talos.LeaveOmni)
 	refuse(n.Object.ClusterAPI, "it belongs to a Machine of Cluster API, which would replace it; detach the cluster from its management cluster first, "+
 		"and remove the annotation cluster.x-k8s.io/machine from the Node object")
@@ -66,7 +68,7 @@ func judgeEtcd(planes []Node) (out refusals) {
 	}
 	for _, n := range planes {
 		h, subject := n.Etcd, "etcd on "+n.Name
-		switch own := slices.IndexFunc(h.Members, func(m cluster.EtcdMember) bool { return m.ID == h.MemberID }); {
+		switch own := slices.IndexFunc(h.Members, func(m live.EtcdMember) bool { return m.ID == h.MemberID }); {
 		case !h.Running || h.Leader == 0 || len(h.Errors) > 0:
 			out.add(subject, "it is not healthy: %s; find the cause: %s",
 				cmp.Or(strings.Join(h.Errors, ", "), "it does not run, or has no leader"), remedy.Services(n.Address))
@@ -139,7 +141,7 @@ func (n Node) hasOwnBuild() bool {
 
 // ownInstaller returns the installer of such a build for a version, as an entry names it. It is empty if an entry cannot.
 func (n Node) ownInstaller(version string) string {
-	if image := cluster.ParseInstaller(n.Installer).Following(version); n.hasOwnBuild() && cluster.BadInstaller(image) == "" {
+	if image := cluster.ParseInstaller(n.Installer).Following(version); n.hasOwnBuild() && validate.BadInstaller(image) == "" {
 		return image
 	}
 	return ""
@@ -173,6 +175,6 @@ func (n Node) identity() cluster.Identity {
 	return out
 }
 
-func hasAddress(l cluster.Link, address string) bool {
+func hasAddress(l live.Link, address string) bool {
 	return slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Addr().String() == address })
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/specs/check"
@@ -28,7 +31,7 @@ type Written struct {
 	Files fs.FS
 }
 
-// Complete adds to a request where the spec and its pool say that the cluster is. Errors are cluster.Problems.
+// Complete adds to a request where the spec and its pool say that the cluster is. Errors are input.Problems.
 func (w Written) Complete(req Request) (Request, error) {
 	m, err := specfile.Decode(w.Files, w.Spec)
 	if err != nil {
@@ -36,7 +39,7 @@ func (w Written) Complete(req Request) (Request, error) {
 	}
 	c := m.Cluster
 	s := c.Normalise().Spec
-	var problems cluster.Problems
+	var problems input.Problems
 	if !s.Talos.IsPlain() || s.Cloud.Pool.File == "" && s.Cloud.Pool.Inline == "" {
 		problems.Add("spec", "needs spec.talos.base: plain and the file of a pool, as the first step writes them: %s",
 			remedy.DescribeAgain(cmp.Or(c.Metadata.Name, "NAME"), remedy.TalosconfigFile))
@@ -44,13 +47,13 @@ func (w Written) Complete(req Request) (Request, error) {
 	if len(s.Manifests)+len(s.Secrets)+len(s.Addons) > 0 {
 		problems.Add("spec", "has manifests, secrets or addons, but an import changes nothing in Kubernetes; add them afterwards")
 	}
-	if problems = problems.With(c.Validate()); len(problems) > 0 {
+	if problems = problems.With(validate.Cluster(c)); len(problems) > 0 {
 		return req, specfile.Locate(w.Files, m, problems)
 	}
 	body := []byte(s.Cloud.Pool.Inline)
 	if file := s.Cloud.Pool.File; file != "" {
 		if body, err = fs.ReadFile(w.Files, file); err != nil {
-			return req, specfile.Locate(w.Files, m, cluster.Problems{{Field: cluster.PoolField, Reason: "cannot be read: " + err.Error()}})
+			return req, specfile.Locate(w.Files, m, input.Problems{{Field: cluster.PoolField, Reason: "cannot be read: " + err.Error()}})
 		}
 	}
 	pool, err := decode.Pool(body)
@@ -72,7 +75,7 @@ type Proven struct {
 	Withheld map[string]secrets.Value
 }
 
-// Prove checks a spec, and renders the config of each node from it. There is no way around a difference. Errors: cluster.Problems;
+// Prove checks a spec, and renders the config of each node from it. There is no way around a difference. Errors: input.Problems;
 // Conflict with the nodes that differ and the paths of their fields, never with values; those of Describe.
 func (w Written) Prove(ctx context.Context, c Cluster) (Proven, error) {
 	m, err := specfile.Decode(w.Files, w.Spec)
@@ -204,7 +207,7 @@ func (p *proof) add(n Node, m cluster.PoolMachine, group string, spec cluster.Sp
 			out.MACs = append(out.MACs, l.MAC)
 		}
 	}
-	if i := slices.IndexFunc(n.Hardware.Disks, func(d cluster.Disk) bool { return d.System }); i >= 0 {
+	if i := slices.IndexFunc(n.Hardware.Disks, func(d live.Disk) bool { return d.System }); i >= 0 {
 		out.Record.Disk = n.Hardware.DiskID(n.Hardware.Disks[i])
 	}
 	pinned, _ := imagefactory.Factory{}.PinOffline(spec.TalosOf(group), "", imagefactory.Target{}) // the spec is valid

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/derive"
 	"github.com/ichor-project/ichor/internal/clients/talos/talosversion"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -48,11 +49,11 @@ type Node struct {
 	// Address is where its machine API has answered.
 	Address  string
 	Config   secrets.Value
-	Facts    cluster.NodeFacts
-	Hardware cluster.Hardware
-	Object   cluster.KubeNode
+	Facts    live.NodeFacts
+	Hardware live.Hardware
+	Object   live.KubeNode
 	// Etcd is zero for a worker.
-	Etcd cluster.EtcdHealth
+	Etcd live.EtcdHealth
 }
 
 // apiPort is the port of the Kubernetes API at the endpoint of a spec.
@@ -158,9 +159,9 @@ func (r *reading) findEndpoint() error {
 }
 
 // identifyNamed asks the addresses of the request for their nodes.
-func (r *reading) identifyNamed(ctx context.Context, objects []cluster.KubeNode) {
+func (r *reading) identifyNamed(ctx context.Context, objects []live.KubeNode) {
 	type answer struct {
-		facts cluster.NodeFacts
+		facts live.NodeFacts
 		err   error
 	}
 	r.named = map[string]string{}
@@ -181,9 +182,9 @@ func (r *reading) identifyNamed(ctx context.Context, objects []cluster.KubeNode)
 	}
 }
 
-func hasObject(objects []cluster.KubeNode, hostname string) bool {
+func hasObject(objects []live.KubeNode, hostname string) bool {
 	name := talos.NodeName(hostname) + "."
-	return slices.ContainsFunc(objects, func(o cluster.KubeNode) bool { return strings.HasPrefix(o.Name+".", name) })
+	return slices.ContainsFunc(objects, func(o live.KubeNode) bool { return strings.HasPrefix(o.Name+".", name) })
 }
 
 func (r *reading) refuseUnregistered(name, address string) {
@@ -192,7 +193,7 @@ func (r *reading) refuseUnregistered(name, address string) {
 }
 
 // findUnregistered finds members that Kubernetes lacks. Discovery still shows a node for half an hour after its end, so only one that answers counts.
-func (r *reading) findUnregistered(ctx context.Context, objects []cluster.KubeNode) {
+func (r *reading) findUnregistered(ctx context.Context, objects []live.KubeNode) {
 	others := slices.DeleteFunc(slices.Clone(r.discovered), func(d cluster.DiscoveredNode) bool {
 		return hasObject(objects, d.Hostname) || r.named[d.Hostname] != ""
 	})
@@ -210,7 +211,7 @@ func (r *reading) findUnregistered(ctx context.Context, objects []cluster.KubeNo
 	}
 }
 
-func (r *reading) readNodes(ctx context.Context, objects []cluster.KubeNode) {
+func (r *reading) readNodes(ctx context.Context, objects []live.KubeNode) {
 	type answer struct {
 		node    Node
 		refused refusals
@@ -225,7 +226,7 @@ func (r *reading) readNodes(ctx context.Context, objects []cluster.KubeNode) {
 }
 
 // addressesOf returns where a node may answer, the best first. The endpoint may be an address that moves between control planes.
-func (r *reading) addressesOf(o cluster.KubeNode) []string {
+func (r *reading) addressesOf(o live.KubeNode) []string {
 	if given := cmp.Or(r.req.Listed[o.Name], r.named[o.Name]); given != "" {
 		return []string{given}
 	}
@@ -243,7 +244,7 @@ func (r *reading) addressesOf(o cluster.KubeNode) []string {
 	})
 }
 
-func (r *reading) readNode(ctx context.Context, o cluster.KubeNode) (n Node, refused refusals) {
+func (r *reading) readNode(ctx context.Context, o live.KubeNode) (n Node, refused refusals) {
 	n.Name, n.Object = o.Name, o
 	subject := "node " + o.Name
 	if strings.Contains(o.Name, ".") {

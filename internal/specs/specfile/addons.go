@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/preset"
 	"github.com/ichor-project/ichor/internal/specs/check"
 )
@@ -34,7 +35,7 @@ const (
 )
 
 // expandPresets replaces the presets of a spec by their settings. The positions follow the file's values, which come after a preset's.
-func expandPresets(ctx context.Context, r Reader, c *cluster.Cluster, pos cluster.Positions) cluster.Problems {
+func expandPresets(ctx context.Context, r Reader, c *cluster.Cluster, pos input.Positions) input.Problems {
 	if !slices.ContainsFunc(c.Spec.Addons, func(a cluster.Addon) bool { return a.Preset != "" }) {
 		return nil
 	}
@@ -50,7 +51,7 @@ func expandPresets(ctx context.Context, r Reader, c *cluster.Cluster, pos cluste
 }
 
 // addons pins the charts of the addons whose fields are valid, and checks those that change by rendering them.
-func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string) bool) (out cluster.Problems) {
+func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string) bool) (out input.Problems) {
 	if len(l.Cluster.Spec.Addons) == 0 || invalid("spec.kubernetes.version") || invalid("metadata.name") {
 		return nil
 	}
@@ -308,7 +309,7 @@ func madeOf(chart string, skipCRDs bool, r cluster.Rendering, values [][]byte) s
 }
 
 // ForKubernetes returns the recorded spec of a cluster with another version of Kubernetes, for which its addons are
-// upgraded if it is another minor. Error: cluster.Problems when a chart is not made for that version.
+// upgraded if it is another minor. Error: input.Problems when a chart is not made for that version.
 func (r Reader) ForKubernetes(ctx context.Context, rec cluster.Record, version string) (Loaded, error) {
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: rec.Ref.Name}, Spec: rec.Spec}.Normalise()
 	c.Spec.Kubernetes.Version = version

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // fakeCharts has archives by version, and renders another password each time.
@@ -192,7 +193,7 @@ func TestAddonsAreRefused(t *testing.T) {
 				tc.change(f)
 			}
 			l, err := f.read(t, "v1.36.3", tc.addons)
-			var problems cluster.Problems
+			var problems input.Problems
 			if !errors.As(err, &problems) || len(problems) != 1 || problems[0].Line == 0 || !strings.Contains(problems[0].String(), tc.want) {
 				t.Errorf("%v, want %s", err, tc.want)
 			}

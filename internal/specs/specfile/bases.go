@@ -5,8 +5,8 @@ import (
 	"io"
 	"io/fs"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // Folder has the files that the file of a cluster can name, by paths relative to it. Standard input and custom resources are in no folder.
@@ -27,9 +27,9 @@ func ReadFile(files fs.FS, name string) ([]byte, error) {
 }
 
 // decodeSpec merges a spec with its bases. If the result has no positions, there is nothing more to check.
-func decodeSpec(files fs.FS, data []byte) (decode.Merged, cluster.Problems) {
+func decodeSpec(files fs.FS, data []byte) (decode.Merged, input.Problems) {
 	if why := decode.ForeignFile(data); why != "" {
-		return decode.Merged{}, cluster.Problems{{Reason: why}}
+		return decode.Merged{}, input.Problems{{Reason: why}}
 	}
 	var read func(name string) ([]byte, error)
 	if folder, ok := files.(Folder); ok {
@@ -37,19 +37,19 @@ func decodeSpec(files fs.FS, data []byte) (decode.Merged, cluster.Problems) {
 	}
 	m, problems := decode.DecodeFile(data, read)
 	if why := noSpec(m.Cluster, m.Positions); why != "" && (len(m.Positions) > 0 || ownKinds[m.Cluster.Kind] != "") {
-		return decode.Merged{}, cluster.Problems{{Reason: why}}
+		return decode.Merged{}, input.Problems{{Reason: why}}
 	}
 	return m, problems
 }
 
-// Decode merges a spec with the bases among its files, and checks only their syntax, fields and types. Errors are cluster.Problems.
+// Decode merges a spec with the bases among its files, and checks only their syntax, fields and types. Errors are input.Problems.
 func Decode(files fs.FS, data []byte) (decode.Merged, error) {
 	m, problems := decodeSpec(files, data)
 	return m, Locate(files, m, problems).Err()
 }
 
 // Locate gives problems of a spec their lines, and the paths of their bases as people know them.
-func Locate(files fs.FS, m decode.Merged, p cluster.Problems) cluster.Problems {
+func Locate(files fs.FS, m decode.Merged, p input.Problems) input.Problems {
 	out := m.Locate(p)
 	for i := range out {
 		out[i].File = pathOf(files, out[i].File)
@@ -66,7 +66,7 @@ func pathOf(files fs.FS, base string) string {
 
 // Origins returns the values of a spec with the files that have them, and the warnings of the merge. It reads no document and expands no preset.
 // Errors are those of Decode and of the store.
-func Origins(ctx context.Context, r Reader, data []byte) ([]decode.Origin, cluster.Problems, error) {
+func Origins(ctx context.Context, r Reader, data []byte) ([]decode.Origin, input.Problems, error) {
 	m, err := Decode(r.Files, data)
 	if err == nil {
 		err = r.defaults(ctx, &m.Cluster, m.Positions)

@@ -12,6 +12,7 @@ import (
 	"testing/fstest"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/specs/check"
 )
 
@@ -29,7 +30,7 @@ const (
 )
 
 // readWithBases reads clusters/prod/demo.yaml of a repository. Charts in files render to their own text.
-func readWithBases(t *testing.T, policy *Policy, own string, texts map[string]string) (Loaded, cluster.Problems) {
+func readWithBases(t *testing.T, policy *Policy, own string, texts map[string]string) (Loaded, input.Problems) {
 	t.Helper()
 	files := fstest.MapFS{}
 	for name, text := range texts {
@@ -44,7 +45,7 @@ func readWithBases(t *testing.T, policy *Policy, own string, texts map[string]st
 		},
 	}}
 	l, err := r.Read(t.Context(), []byte(clusterHead+own))
-	problems, ok := errors.AsType[cluster.Problems](err)
+	problems, ok := errors.AsType[input.Problems](err)
 	if err != nil && !ok {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/specs/check"
 )
 
@@ -20,7 +21,7 @@ type undecidedError struct{ error }
 func (e undecidedError) Unwrap() error { return e.error }
 
 // controller adds the built-in cloud controller manager to a spec that needs it, as a manifest and a Secret like any other. They
-// come last, so that the fields of the file keep their paths. Errors are cluster.Problems, or those of the store.
+// come last, so that the fields of the file keep their paths. Errors are input.Problems, or those of the store.
 func (r Reader) controller(ctx context.Context, l *Loaded) error {
 	s := &l.Cluster.Spec
 	defer askForOwn(s) // also for the Secret of another controller
@@ -35,7 +36,7 @@ func (r Reader) controller(ctx context.Context, l *Loaded) error {
 			return err
 		}
 		if taken := slices.IndexFunc(s.Manifests, func(m cluster.Manifest) bool { return m.Name == cluster.ControllerManifest }); taken >= 0 {
-			return cluster.Problems{{
+			return input.Problems{{
 				Field:  fmt.Sprintf("spec.manifests[%d].name", taken),
 				Reason: "is the name of the built-in cloud controller manager; rename or remove this manifest, or set " + controllerField + " to none",
 			}}
@@ -108,7 +109,7 @@ func (r Reader) needsController(ctx context.Context, l *Loaded) (bool, error) {
 		}
 		return false, undecidedError{err}
 	case own && builtin:
-		return false, cluster.Problems{{Field: controllerField, Reason: "is required, since the cluster has the built-in cloud controller manager and " +
+		return false, input.Problems{{Field: controllerField, Reason: "is required, since the cluster has the built-in cloud controller manager and " +
 			"the spec seems to install another; set builtin to keep the built-in one, or none to replace it"}}
 	case err != nil || own:
 		return false, err

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 const shortSpec = `apiVersion: ichor.dev/v1alpha1
@@ -243,7 +244,7 @@ func TestNoDefaultIsGuessedWithoutTheStore(t *testing.T) {
 	}}
 	long := strings.NewReplacer("lpg1", "lpg1, credentials: 'env:A'", "adminCIDRs", "cidr: 10.7.0.0/24, adminCIDRs")
 	for _, text := range []string{shortSpec, long.Replace(shortSpec)} {
-		var problems cluster.Problems
+		var problems input.Problems
 		if _, err := r.Read(t.Context(), []byte(text)); !fault.Is(err, fault.Unavailable) || errors.As(err, &problems) {
 			t.Errorf("got %v, want the error of the store", err)
 		}

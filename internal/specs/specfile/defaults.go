@@ -8,13 +8,15 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/specs/check"
 )
 
 // defaults fills in the credentials and the range of the network where a spec leaves them out: those that its cluster has, or else
 // those of the cloud. A field that is written and empty gets none, since it may be a variable that was not set. Errors are those
 // of the store.
-func (r Reader) defaults(ctx context.Context, c *cluster.Cluster, written cluster.Positions) error {
+func (r Reader) defaults(ctx context.Context, c *cluster.Cluster, written input.Positions) error {
 	k, _ := catalog.Named(c.Spec.Cloud.Provider)
 	_, hasCredentials := written["spec.cloud.credentials"]
 	_, hasCIDR := written["spec.network.cidr"]
@@ -39,7 +41,7 @@ func (r Reader) defaults(ctx context.Context, c *cluster.Cluster, written cluste
 // isolation fills in the defaults that keep pods from the cluster's keys. A cluster that lacks them gets them when its creation has finished,
 // and only from a spec that is not published yet: the presets of a published one may need the metadata service. Errors are those of the store.
 func (r Reader) isolation(ctx context.Context, c *cluster.Cluster, published bool) error {
-	if !c.Spec.HasIsolation() && !c.Validate().Has("metadata") {
+	if !c.Spec.HasIsolation() && !validate.Cluster(*c).Has("metadata") {
 		rec, err := r.liveRecord(ctx, c.Metadata.Name)
 		if err != nil && published {
 			return fmt.Errorf("read the cluster's record for the defaults of its spec: %w", err)
@@ -68,7 +70,7 @@ func (r Reader) Complete(ctx context.Context, c cluster.Cluster) (out cluster.Cl
 		return c, nil, err
 	}
 	l := Loaded{Cluster: c, Documents: map[string][]byte{}}
-	var refused cluster.Problems
+	var refused input.Problems
 	if err := r.controller(ctx, &l); errors.As(err, &refused) {
 		return c, nil, check.Error(refused)
 	} else if err != nil {

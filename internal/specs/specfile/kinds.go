@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // otherFiles are files that are often given instead of a spec, with a field that identifies them.
@@ -27,7 +28,7 @@ var ownKinds = map[string]string{
 }
 
 // noSpec returns the reason if a file is no spec at all; otherwise the user would get a list of missing fields.
-func noSpec(c cluster.Cluster, pos cluster.Positions) string {
+func noSpec(c cluster.Cluster, pos input.Positions) string {
 	if why := ownKinds[c.Kind]; why != "" {
 		return why
 	}
@@ -70,7 +71,7 @@ func writtenKind(text []byte) (kind string) {
 // It is empty for other files, such as manifests and patches. A kind that resembles no other counts as a cluster, so that it is reported.
 func KindOf(data []byte) string {
 	c, pos, _ := decode.Cluster(data) // its problems come later
-	text, bad := cluster.Text(data)
+	text, bad := input.Text(data)
 	if bad != nil {
 		text = data
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/preset"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -26,11 +27,11 @@ type Policy struct {
 
 // check returns a problem for each field that refers to something that the policy does not allow. It never
 // repeats the references, since people write secrets in their place.
-func (p *Policy) check(c cluster.Cluster) cluster.Problems {
+func (p *Policy) check(c cluster.Cluster) input.Problems {
 	if p == nil {
 		return nil
 	}
-	var out cluster.Problems
+	var out input.Problems
 	reference := func(field, ref string) { p.checkReference(field, ref, &out) }
 	reference("spec.cloud.credentials", c.Spec.Cloud.Credentials)
 	reference(cluster.KineURLField, c.Spec.Kine.URL)
@@ -61,11 +62,11 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 }
 
 // CheckGates is check for a list of gates, whose path is field.
-func (p *Policy) CheckGates(field string, gates []cluster.Gate) cluster.Problems {
+func (p *Policy) CheckGates(field string, gates []cluster.Gate) input.Problems {
 	if p == nil {
 		return nil
 	}
-	var out cluster.Problems
+	var out input.Problems
 	address := func(field, text string) {
 		if u, err := url.Parse(text); text != "" && (err != nil || !p.allowsURL(u)) {
 			out.Add(field, "is a URL that specs from here may not refer to; Ichor's administrator can allow it")
@@ -82,13 +83,13 @@ func (p *Policy) CheckGates(field string, gates []cluster.Gate) cluster.Problems
 	return out
 }
 
-func (p *Policy) checkReference(field, ref string, out *cluster.Problems) {
+func (p *Policy) checkReference(field, ref string, out *input.Problems) {
 	if ref != "" && !p.allowsReference(ref) {
 		out.Add(field, "names a secret that specs from here may not refer to; Ichor's administrator can allow it")
 	}
 }
 
-func (p *Policy) checkDocument(field string, s cluster.Source, out *cluster.Problems) {
+func (p *Policy) checkDocument(field string, s cluster.Source, out *input.Problems) {
 	switch u, err := url.Parse(s.URL); {
 	case s.URL == "":
 	case err != nil || !p.allowsURL(u):
@@ -98,7 +99,7 @@ func (p *Policy) checkDocument(field string, s cluster.Source, out *cluster.Prob
 	}
 }
 
-func (p *Policy) checkChart(field string, a cluster.Addon, out *cluster.Problems) {
+func (p *Policy) checkChart(field string, a cluster.Addon, out *input.Problems) {
 	c := a.Chart
 	if c.Repository == "" {
 		return

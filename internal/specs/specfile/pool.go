@@ -13,11 +13,12 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/specs/check"
 )
 
 // pool completes the pool that load has read, so that its document has the patches of its machines. A pool with problems is left out.
-func (r Reader) pool(ctx context.Context, l *Loaded, written cluster.Positions) cluster.Problems {
+func (r Reader) pool(ctx context.Context, l *Loaded, written input.Positions) input.Problems {
 	src := &l.Cluster.Spec.Cloud.Pool
 	body, read := l.Documents[cluster.PoolField]
 	if !read {
@@ -25,7 +26,7 @@ func (r Reader) pool(ctx context.Context, l *Loaded, written cluster.Positions) 
 	}
 	delete(l.Documents, cluster.PoolField)
 	if sum := cluster.Digest(body); src.SHA256 != "" && sum != src.SHA256 {
-		return cluster.Problems{{Field: cluster.PoolField + ".sha256", Reason: "is not the digest of the document, which is " + sum}}
+		return input.Problems{{Field: cluster.PoolField + ".sha256", Reason: "is not the digest of the document, which is " + sum}}
 	}
 	pool, pos, err := decode.PoolAt(body)
 	if err == nil {
@@ -49,10 +50,10 @@ func (r Reader) pool(ctx context.Context, l *Loaded, written cluster.Positions) 
 }
 
 // addPoolLines lets the problems that the checks of a spec find in a pool name their lines in its file.
-func addPoolLines(to cluster.Positions, file string, pool cluster.Pool, from cluster.Positions) {
+func addPoolLines(to input.Positions, file string, pool cluster.Pool, from input.Positions) {
 	add := func(field, inPool string) {
 		if at, ok := from[inPool]; ok {
-			to[field] = cluster.Position{File: file, Line: at.Line}
+			to[field] = input.Position{File: file, Line: at.Line}
 		}
 	}
 	for _, part := range []string{"", ".gateway", ".nameservers"} {
@@ -69,7 +70,7 @@ func addPoolLines(to cluster.Positions, file string, pool cluster.Pool, from clu
 }
 
 // storedPool holds a pool that is given by reference against the policy, since any document of the cluster can be named as one.
-func (r Reader) storedPool(ctx context.Context, l *Loaded) cluster.Problems {
+func (r Reader) storedPool(ctx context.Context, l *Loaded) input.Problems {
 	src := l.Cluster.Spec.Cloud.Pool
 	if src.Ref == "" || r.Policy == nil {
 		return nil
@@ -77,7 +78,7 @@ func (r Reader) storedPool(ctx context.Context, l *Loaded) cluster.Problems {
 	body, err := r.storedOrNil(ctx, l.Cluster.Metadata.Name, src)
 	if body == nil {
 		l.Unread = l.Unread || err != nil
-		return cluster.Problems{{Field: cluster.PoolField, Reason: "cannot be read from the store, so its addresses cannot be checked; use file or inline"}}
+		return input.Problems{{Field: cluster.PoolField, Reason: "cannot be read from the store, so its addresses cannot be checked; use file or inline"}}
 	}
 	pool, err := decode.StoredPool(body)
 	return check.PoolProblems("", cmp.Or(err, r.Policy.checkPool(pool).Err()))
@@ -91,12 +92,12 @@ func isWhole(pool cluster.Pool) bool {
 }
 
 // poolTooLarge is the problem of a pool that could not be read again.
-var poolTooLarge = cluster.Problem{Reason: fmt.Sprintf("the machines and their patches have more than %d bytes; "+
+var poolTooLarge = input.Problem{Reason: fmt.Sprintf("the machines and their patches have more than %d bytes; "+
 	"move patches that many machines share to their node group", decode.MaxDocument)}
 
 // inlinePatches replaces the patches of a pool's machines by their text. Their files are relative to folder: that of the pool, or of the spec
 // or base that has the pool inline.
-func (r Reader) inlinePatches(ctx context.Context, l *Loaded, pool cluster.Pool, folder string) (out cluster.Problems) {
+func (r Reader) inlinePatches(ctx context.Context, l *Loaded, pool cluster.Pool, folder string) (out input.Problems) {
 	size, known := 0, map[cluster.Source][]byte{}
 	for i, m := range pool.Spec.Machines {
 		for j, s := range m.Patches {
@@ -147,14 +148,14 @@ func (r Reader) patchOfPool(ctx context.Context, l *Loaded, s cluster.Source, fo
 func encodePool(pool cluster.Pool) ([]byte, error) {
 	body, _ := json.MarshalIndent(pool, "", " ") // strings and numbers always encode
 	if len(body) > decode.MaxDocument {
-		return nil, cluster.Problems{poolTooLarge}
+		return nil, input.Problems{poolTooLarge}
 	}
 	return body, nil
 }
 
 // checkPool refuses addresses that the policy does not allow. A pool needs no credentials, so without that limit a spec could make
 // the worker call any host, and take or erase any machine that waits in maintenance mode.
-func (p *Policy) checkPool(pool cluster.Pool) (out cluster.Problems) {
+func (p *Policy) checkPool(pool cluster.Pool) (out input.Problems) {
 	if p == nil {
 		return nil
 	}

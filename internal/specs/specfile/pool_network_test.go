@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // networkCase is a cluster of two control planes, a at 10.0.0.11 and b at 10.0.0.12.
@@ -20,7 +20,7 @@ type networkCase struct {
 	refused, warned string
 }
 
-func (c networkCase) read(t *testing.T, version string) (problems, warnings cluster.Problems) {
+func (c networkCase) read(t *testing.T, version string) (problems, warnings input.Problems) {
 	t.Helper()
 	patches := map[string]string{c.shared: ", patches: [{file: patch.yaml}]"}
 	if c.patch == "" {
@@ -51,7 +51,7 @@ spec:
   endpoint: {vip: 10.0.0.10}
   controlPlane: {replicas: 1, flavor: small%s}
 `, version, patches["talos"], patches["controlPlane"]))
-	problems, ok := errors.AsType[cluster.Problems](err)
+	problems, ok := errors.AsType[input.Problems](err)
 	if err != nil && !ok {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func (c networkCase) check(t *testing.T, name string) {
 	t.Helper()
 	for _, version := range []string{"v1.13.5", "v1.14.1"} {
 		problems, warnings := c.read(t, version)
-		is := func(found cluster.Problems, want string) bool {
+		is := func(found input.Problems, want string) bool {
 			return len(found) == min(len(want), 1) && (want == "" || strings.Contains(found[0].String(), want))
 		}
 		if !is(problems, c.refused) || !is(warnings, c.warned) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/specs/check"
 )
 
@@ -36,12 +37,12 @@ spec:
 )
 
 // readPool reads specOnPool with a text replaced in each of its files.
-func readPool(t *testing.T, r Reader, edits ...string) (Loaded, cluster.Problems) {
+func readPool(t *testing.T, r Reader, edits ...string) (Loaded, input.Problems) {
 	t.Helper()
 	edit := func(text string) []byte { return []byte(strings.NewReplacer(edits...).Replace(text)) }
 	r.Files = Beside(fstest.MapFS{"prod/lab/pool.yaml": {Data: edit(labPool)}, "prod/lab/b.yaml": {Data: edit(bond)}}, "prod")
 	l, err := r.Read(t.Context(), edit(specOnPool))
-	problems, ok := errors.AsType[cluster.Problems](err)
+	problems, ok := errors.AsType[input.Problems](err)
 	if err != nil && !ok {
 		t.Fatal(err)
 	}

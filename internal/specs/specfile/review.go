@@ -8,19 +8,21 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/specs/check"
 )
 
 // review checks a spec with its documents. ProblemsIfNew that the cluster has already are among the warnings. The error says that it is not
 // known which those are.
-func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
+func (r Reader) review(ctx context.Context, l Loaded) (validate.Review, error) {
 	l.Documents = r.withWithheld(ctx, l)
 	found, err := r.reviewAlone(ctx, l)
 	if r.Kubernetes != "" && len(found.ProblemsIfNew) > 0 { // the worker finds what only that version refuses
 		later := l
 		later.Cluster.Spec.Kubernetes.Version = r.Kubernetes
 		then, _ := r.reviewAlone(ctx, later) // it has the same error
-		found.ProblemsIfNew = slices.DeleteFunc(found.ProblemsIfNew, func(p cluster.Problem) bool { return !slices.Contains(then.ProblemsIfNew, p) })
+		found.ProblemsIfNew = slices.DeleteFunc(found.ProblemsIfNew, func(p input.Problem) bool { return !slices.Contains(then.ProblemsIfNew, p) })
 	}
 	if !r.Running {
 		image, _ := storedReview{r}.etcdImage(ctx, l.Cluster, l.Documents) // without the store, the worker decides
@@ -33,7 +35,7 @@ func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
 type storedReview struct{ Reader }
 
 // etcdImage finds an image of etcd that cannot read the data of the cluster.
-func (r storedReview) etcdImage(ctx context.Context, c cluster.Cluster, documents map[string][]byte) (cluster.Problems, error) {
+func (r storedReview) etcdImage(ctx context.Context, c cluster.Cluster, documents map[string][]byte) (input.Problems, error) {
 	version, field := machineconfig.EtcdOfSpec(c.Spec, documents)
 	if field == "" {
 		return nil, nil
@@ -46,7 +48,7 @@ func (r storedReview) etcdImage(ctx context.Context, c cluster.Cluster, document
 	if err != nil {
 		return nil, err
 	}
-	var out cluster.Problems
+	var out input.Problems
 	if why := machineconfig.RefusedEtcdChange(version, has.Spec, stored); why != "" {
 		out.Add(field, "%s", why)
 	}
@@ -54,11 +56,11 @@ func (r storedReview) etcdImage(ctx context.Context, c cluster.Cluster, document
 }
 
 // reviewAlone is review without what depends on the data of etcd.
-func (r Reader) reviewAlone(ctx context.Context, l Loaded) (cluster.Review, error) {
+func (r Reader) reviewAlone(ctx context.Context, l Loaded) (validate.Review, error) {
 	c := l.Cluster
 	found := reviewWith(c, l.Documents)
 	if r.Running {
-		return cluster.Review{Problems: found.Problems, Warnings: append(found.Warnings, found.ProblemsIfNew...)}, nil
+		return validate.Review{Problems: found.Problems, Warnings: append(found.Warnings, found.ProblemsIfNew...)}, nil
 	}
 	oneContract := c.Spec.Talos.Contract != "" || cluster.MinorOf(c.Spec.Talos.Version) == machineconfig.FirstContract
 	if len(found.ProblemsIfNew) == 0 && (oneContract || !slices.ContainsFunc(c.Sources(), hasPatches)) {
@@ -85,7 +87,7 @@ func (r Reader) reviewAlone(ctx context.Context, l Loaded) (cluster.Review, erro
 
 // NewProblems returns the ProblemsIfNew in the documents and settings of a published spec that its cluster does not have already. Documents
 // that are missing in the store, or damaged, are left out: the caller names them. Errors are those of the store.
-func (r Reader) NewProblems(ctx context.Context, c cluster.Cluster) (cluster.Problems, error) {
+func (r Reader) NewProblems(ctx context.Context, c cluster.Cluster) (input.Problems, error) {
 	documents, err := storedReview{r}.storedToReview(ctx, c)
 	inSpec := slices.Concat(check.References(c.Spec, check.Options{}).ProblemsIfNew, check.GatesOf(c.Spec), check.OpenEndpoint(c.Spec))
 	if err != nil || len(documents)+len(inSpec) == 0 {
@@ -125,8 +127,8 @@ func (r storedReview) storedToReview(ctx context.Context, c cluster.Cluster) (ma
 func hasPatches(s cluster.NamedSource) bool { return s.IsPatch() || s.Pool }
 
 // reviewWith renders a config of each kind of node with throwaway keys.
-func reviewWith(c cluster.Cluster, documents map[string][]byte) cluster.Review {
-	return check.Review(c, check.Options{Bodies: documents, Patches: func(c cluster.Cluster, bodies map[string][]byte) (cluster.Review, error) {
+func reviewWith(c cluster.Cluster, documents map[string][]byte) validate.Review {
+	return check.Review(c, check.Options{Bodies: documents, Patches: func(c cluster.Cluster, bodies map[string][]byte) (validate.Review, error) {
 		return machineconfig.ValidatePatches(c.Metadata.Name, c.Spec, machineconfig.PatchSets(c.Spec, bodies))
 	}})
 }
@@ -134,7 +136,7 @@ func reviewWith(c cluster.Cluster, documents map[string][]byte) cluster.Review {
 // existing returns the recorded spec of a cluster; it is empty if there is no such cluster.
 func (r Reader) existing(ctx context.Context, name string) (cluster.Cluster, error) {
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: name}}
-	if r.Record == nil || c.Validate().Has("metadata") {
+	if r.Record == nil || validate.Cluster(c).Has("metadata") {
 		return cluster.Cluster{}, nil
 	}
 	rec, err := r.Record(ctx, name)
@@ -149,13 +151,13 @@ func (r Reader) existing(ctx context.Context, name string) (cluster.Cluster, err
 }
 
 // offerContract adds the older contract as a choice for a new cluster, if that solves problems and adds none.
-func offerContract(c cluster.Cluster, documents map[string][]byte, problems cluster.Problems) cluster.Problems {
+func offerContract(c cluster.Cluster, documents map[string][]byte, problems input.Problems) input.Problems {
 	if len(problems) == 0 || cluster.MinorOf(c.Spec.Talos.Version) == machineconfig.FirstContract {
 		return problems
 	}
 	c.Spec.Talos.Contract = machineconfig.FirstContract
 	older := reviewWith(c, documents).Problems
-	if len(older) < len(problems) && !slices.ContainsFunc(older, func(p cluster.Problem) bool { return !slices.Contains(problems, p) }) {
+	if len(older) < len(problems) && !slices.ContainsFunc(older, func(p input.Problem) bool { return !slices.Contains(problems, p) }) {
 		problems.Add("spec.talos.contract", "instead of converting the patches, you can write contract: %s; the cluster then keeps that config format "+
 			"permanently, even with newer Talos, and does not get the defaults of newer contracts, such as the isolation of workloads",
 			machineconfig.FirstContract)
@@ -164,15 +166,15 @@ func offerContract(c cluster.Cluster, documents map[string][]byte, problems clus
 }
 
 // excuse makes warnings of the ProblemsIfNew that the same nodes of the cluster have already.
-func (r storedReview) excuse(ctx context.Context, c, has cluster.Cluster, found cluster.Review) (cluster.Review, error) {
+func (r storedReview) excuse(ctx context.Context, c, has cluster.Cluster, found validate.Review) (validate.Review, error) {
 	documents, err := r.storedToReview(ctx, has)
 	if err != nil {
 		return found, err
 	}
 	had := reviewWith(has, documents).ProblemsIfNew
-	out := cluster.Review{Problems: found.Problems, Warnings: found.Warnings}
+	out := validate.Review{Problems: found.Problems, Warnings: found.Warnings}
 	for _, f := range found.ProblemsIfNew {
-		if slices.ContainsFunc(had, func(h cluster.Problem) bool {
+		if slices.ContainsFunc(had, func(h input.Problem) bool {
 			group := groupOf(has, h.Field)
 			return h.Reason == f.Reason && (group == "" || group == groupOf(c, f.Field)) &&
 				check.ReferenceAt(has.Spec, h.Field) == check.ReferenceAt(c.Spec, f.Field)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/preset"
 )
 
@@ -32,7 +33,7 @@ func patchedSpec(talos, at string, patches ...string) string {
 	return strings.Replace(text, at, at+", patches: ["+strings.Join(list, ", ")+"]", 1)
 }
 
-func verdict(t *testing.T, r Reader, text string) (problems, warnings cluster.Problems) {
+func verdict(t *testing.T, r Reader, text string) (problems, warnings input.Problems) {
 	t.Helper()
 	l, err := r.Read(t.Context(), []byte(text))
 	if err != nil && !errors.As(err, &problems) {
@@ -44,7 +45,7 @@ func verdict(t *testing.T, r Reader, text string) (problems, warnings cluster.Pr
 	return problems, l.Warnings
 }
 
-func wantReasons(t *testing.T, got cluster.Problems, want ...string) {
+func wantReasons(t *testing.T, got input.Problems, want ...string) {
 	t.Helper()
 	ok := len(got) == len(want)
 	for i := 0; ok && i < len(want); i++ {
@@ -122,7 +123,7 @@ func TestPatchesGetAroundNoRule(t *testing.T) {
 		t.Run(tc.refused+tc.warned, func(t *testing.T) {
 			problems, warnings := verdict(t, Reader{}, patchedSpec(tc.talos, tc.at, "machine: {sysctls: {a: b}}", tc.patch, "machine: {sysctls: {a: c}}"))
 			for _, list := range []struct {
-				got  cluster.Problems
+				got  input.Problems
 				want string
 			}{{problems, tc.refused}, {warnings, tc.warned}} {
 				if list.want == "" {
@@ -198,7 +199,7 @@ func TestPatchesOfPresetsAreValid(t *testing.T) {
 			absent := Reader{Charts: Charts{Fetch: (&fakeCharts{err: fs.ErrNotExist}).Fetch}}
 			problems, warnings := verdict(t, absent, patchedSpec(talos, workers)+"  addons: [{preset: "+name+"}]\n")
 			// Without its chart the addon itself is refused.
-			if problems = slices.DeleteFunc(problems, func(p cluster.Problem) bool { return strings.HasPrefix(p.Field, "spec.addons") }); len(problems) > 0 {
+			if problems = slices.DeleteFunc(problems, func(p input.Problem) bool { return strings.HasPrefix(p.Field, "spec.addons") }); len(problems) > 0 {
 				t.Errorf("%s with Talos %s: %v", name, talos, problems)
 			}
 			wantReasons(t, warnings)

@@ -11,6 +11,8 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // Loaded is a valid spec with the documents that belong to it.
@@ -23,7 +25,7 @@ type Loaded struct {
 	// Unread says that a document behind a URL could not be read, which may pass.
 	Unread bool
 	// Warnings are about what is valid and probably not meant, or only accepted since the cluster has it already.
-	Warnings cluster.Problems
+	Warnings input.Problems
 }
 
 // Reader reads specs.
@@ -48,7 +50,7 @@ type Reader struct {
 	Charts Charts
 }
 
-// Read reads a spec and its documents and checks everything. All problems come at once, as cluster.Problems with
+// Read reads a spec and its documents and checks everything. All problems come at once, as input.Problems with
 // lines, and with the files of those in bases. Other errors are those of the store, if the verdict depends on it.
 func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 	m, problems := decodeSpec(r.Files, data)
@@ -65,7 +67,7 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 	later := append(missingNumbers(c, pos), expandPresets(ctx, r, &c, pos)...)
 	l := Loaded{Cluster: c, Documents: map[string][]byte{}}
 	later = append(later, r.Policy.check(c)...)
-	structure := problems.With(c.Validate())
+	structure := problems.With(validate.Cluster(c))
 	for _, s := range c.Sources() {
 		if structure.Has(s.Field) || later.Has(s.Field) {
 			continue
@@ -79,7 +81,7 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 	}
 	later = append(later, r.addons(ctx, &l, func(field string) bool { return structure.Has(field) || later.Has(field) })...)
 	first := problems.With(later)
-	var refused cluster.Problems
+	var refused input.Problems
 	switch err := r.controller(ctx, &l); {
 	case errors.As(err, &refused):
 		first = first.With(refused)
@@ -100,7 +102,7 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 }
 
 // missingNumbers finds required numbers that are absent. Their zero value would be valid.
-func missingNumbers(c cluster.Cluster, pos cluster.Positions) cluster.Problems {
+func missingNumbers(c cluster.Cluster, pos input.Positions) input.Problems {
 	out := pos.Missing("3", "spec.controlPlane.replicas")
 	for i := range c.Spec.NodeGroups {
 		group := fmt.Sprintf("spec.nodeGroups[%d]", i)

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -36,11 +37,11 @@ spec:
 `)
 }
 
-func read(t *testing.T, policy *Policy, files fstest.MapFS, document string) (Loaded, cluster.Problems) {
+func read(t *testing.T, policy *Policy, files fstest.MapFS, document string) (Loaded, input.Problems) {
 	t.Helper()
 	r := Reader{Files: Beside(files, "clusters/prod"), Policy: policy}
 	l, err := r.Read(t.Context(), spec(document))
-	var problems cluster.Problems
+	var problems input.Problems
 	if err != nil && !errors.As(err, &problems) {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/testsuite/advice"
 )
 
@@ -46,7 +47,7 @@ func TestUndefinedKindsOfANewCluster(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				return fmt.Sprint([]cluster.Problem(l.Warnings))
+				return fmt.Sprint([]input.Problem(l.Warnings))
 			}
 			advice.Follow(t, advice.Person{Sees: sees, Types: func([]string) string { now = then; return "" }}, problem, remedy.DefineKinds())
 			if left := sees(); strings.Contains(left, "its chart renders") {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/preset"
 	"github.com/ichor-project/ichor/testsuite/advice"
 )
@@ -20,7 +21,7 @@ func TestPresetWithoutADigest(t *testing.T) {
 	sees := func() string {
 		var err error
 		last, err = f.read(t, "v1.36.3", addons)
-		return fmt.Sprint([]cluster.Problem(last.Warnings), err)
+		return fmt.Sprint([]input.Problem(last.Warnings), err)
 	}
 	advice.Follow(t, advice.Person{Sees: sees, Types: func(words []string) string {
 		addons = "[{preset: gateway-api, " + strings.Join(words[3:], " ") + "}]"

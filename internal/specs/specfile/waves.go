@@ -6,7 +6,7 @@ import (
 )
 
 // Waves reads a file of waves, checks everything and fills in the defaults. Of the reader it needs only the Policy, which limits
-// the gates. The error is cluster.Problems, with lines.
+// the gates. The error is input.Problems, with lines.
 func (r Reader) Waves(data []byte) (gitops.Waves, error) {
 	w, pos, problems := gitops.DecodeWaves(data)
 	if len(pos) == 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 )
 
@@ -105,7 +106,7 @@ func TestMistakesInWaves(t *testing.T) {
 			}
 			reader := Reader{Policy: &Policy{URLs: []string{"https://shop.example.com/"}}}
 			_, err := reader.Waves([]byte(strings.Replace(someWaves, tc.old, tc.new, 1)))
-			problems, _ := errors.AsType[cluster.Problems](err)
+			problems, _ := errors.AsType[input.Problems](err)
 			var got []string
 			for i, p := range problems {
 				if got = append(got, p.String()); i < len(tc.want) && strings.HasPrefix(got[i], tc.want[i]) {

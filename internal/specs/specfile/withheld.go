@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // errWithheld says that the store lacks a patch that a pool names by reference.
@@ -19,7 +20,7 @@ func (r Reader) withheldOfPool(ctx context.Context, l *Loaded, s cluster.Source)
 		return body, nil
 	case r.SkipUnreachable:
 		l.Unread = true
-		l.Warnings = l.Warnings.With(cluster.Problems{{Field: cluster.PoolField, Reason: "has withheld patches, which were not checked without the store"}})
+		l.Warnings = l.Warnings.With(input.Problems{{Field: cluster.PoolField, Reason: "has withheld patches, which were not checked without the store"}})
 		return nil, nil
 	case err != nil:
 		l.Unread = true

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	rolls "github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
@@ -211,7 +212,7 @@ func TestChaosUpgradeEdits(t *testing.T) {
 		was := c.Spec
 		c.Spec = edit(was, dice, []int{1, planes, 5, planes}[i%4], [2]string{"flex-8-4", "flex-16-4"},
 			cluster.Manifest{Name: note, Source: cluster.Source{Inline: "{}"}})
-		if problems := c.Validate(); len(problems) > 0 {
+		if problems := validate.Cluster(c); len(problems) > 0 {
 			t.Fatalf("%+v: %v", c.Spec, problems)
 		}
 		for _, f := range rolls.ChangedFields(was, c.Spec, nil) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // The defaults of the controller manager and the scheduler (RecommendedDefaultLeaderElectionConfiguration in k8s.io/component-base).
@@ -31,7 +31,7 @@ const startTime = 5 * time.Second
 // Real candidates have a jitter. Here, of those that see the Lease expire at the same time, the one that has run longest wins: during a
 // rollout that is one which has not been changed. No leader gives up the Lease when it stops, although a real scheduler does.
 type Election struct {
-	lease cluster.Lease
+	lease live.Lease
 	// written is when the Lease last changed.
 	written time.Time
 	// leader renews the Lease; nil if none does.
@@ -75,7 +75,7 @@ func (e *Election) Overwrite(now time.Time, holder string) {
 }
 
 // Lease returns the object. Its holder is empty before the first election.
-func (e *Election) Lease(now time.Time) cluster.Lease {
+func (e *Election) Lease(now time.Time) live.Lease {
 	e.advance(now)
 	return e.lease
 }
@@ -142,7 +142,7 @@ func (e *Election) renew(now time.Time) {
 }
 
 func (e *Election) acquire(p *process, at time.Time) {
-	e.lease = cluster.Lease{
+	e.lease = live.Lease{
 		Holder: fmt.Sprintf("%s_00000000-0000-4000-8000-%012x", p.node, e.serial), Duration: LeaseDuration, Acquired: at, Renewed: at, Transitions: e.serial,
 	}
 	e.leader, e.written = p, at

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -39,13 +40,13 @@ const (
 )
 
 // fateOf has the fate of a component with a setting that it refuses. One that Talos does not start looks like one that exits.
-var fateOf = map[cluster.Failure]Fate{cluster.ExitsAtStart: ExitsAtStart, cluster.NotStarted: ExitsAtStart, cluster.ExitsAsLeader: ExitsAsLeader}
+var fateOf = map[live.Failure]Fate{live.ExitsAtStart: ExitsAtStart, live.NotStarted: ExitsAtStart, live.ExitsAsLeader: ExitsAsLeader}
 
 // Fates returns those of the components under a version of Talos with a config, which is given parsed and as text: by the settings
 // that the real programs refuse, and by faults.
 func Fates(cfg config.Provider, text []byte, version string, faults ...Exit) map[string]Fate {
 	out := map[string]Fate{}
-	for _, r := range machineconfig.RefusalsOf(cfg, cluster.RunsWith{Talos: version}) {
+	for _, r := range machineconfig.RefusalsOf(cfg, live.RunsWith{Talos: version}) {
 		out[r.Component] = max(out[r.Component], fateOf[r.When])
 	}
 	for _, f := range faults {

@@ -18,7 +18,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	product "github.com/ichor-project/ichor/internal/clients/kube"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/kube/pki"
@@ -65,10 +65,10 @@ func (v voters) must(err error) {
 }
 
 // lease waits until a Lease of kube-system is as wanted.
-func (v voters) lease(name, what string, is func(cluster.Lease) bool) (l cluster.Lease) {
+func (v voters) lease(name, what string, is func(live.Lease) bool) (l live.Lease) {
 	v.t.Helper()
 	eventually(v.t, what, func(ctx context.Context) (err error) {
-		if l, err = v.leases.Lease(ctx, cluster.LeaseName{Namespace: metav1.NamespaceSystem, Name: name}); err == nil && !is(l) {
+		if l, err = v.leases.Lease(ctx, live.LeaseName{Namespace: metav1.NamespaceSystem, Name: name}); err == nil && !is(l) {
 			err = fmt.Errorf("the lease is %+v", l)
 		}
 		return err
@@ -78,16 +78,16 @@ func (v voters) lease(name, what string, is func(cluster.Lease) bool) (l cluster
 
 func (v voters) revoke(name, holder string) {
 	v.t.Helper()
-	v.must(v.leases.RevokeLease(v.t.Context(), cluster.LeaseName{Namespace: metav1.NamespaceSystem, Name: name}, holder))
+	v.must(v.leases.RevokeLease(v.t.Context(), live.LeaseName{Namespace: metav1.NamespaceSystem, Name: name}, holder))
 }
 
 func (v voters) simulatedLeaderStepsDown(a, b guest.RunningControlPlane) {
 	c := guest.Campaign{Namespace: metav1.NamespaceSystem, Lease: "simulated"}
 	a.Campaign("kube-scheduler", c)
-	first := v.lease(c.Lease, "a leads", func(l cluster.Lease) bool { return l.Host() == "a" && l.Renewed.After(l.Acquired) })
+	first := v.lease(c.Lease, "a leads", func(l live.Lease) bool { return l.Host() == "a" && l.Renewed.After(l.Acquired) })
 	b.Campaign("kube-scheduler", c)
 	v.revoke(c.Lease, first.Holder)
-	v.lease(c.Lease, "b leads", func(l cluster.Lease) bool { return l.Host() == "b" && l.Transitions == first.Transitions+1 })
+	v.lease(c.Lease, "b leads", func(l live.Lease) bool { return l.Host() == "b" && l.Transitions == first.Transitions+1 })
 }
 
 // manager starts a real controller manager, of whose controllers only that for the ranges of nodes runs.
@@ -107,17 +107,17 @@ func (v voters) manager(flags ...string) *proc.Process {
 func (v voters) realLeaderExits() {
 	const name = "kube-controller-manager"
 	good := v.manager()
-	first := v.lease(name, "it leads", func(l cluster.Lease) bool { return l.Renewed.After(l.Acquired) })
+	first := v.lease(name, "it leads", func(l live.Lease) bool { return l.Renewed.After(l.Acquired) })
 	bad := v.manager("--node-cidr-mask-size=25")
 	v.revoke(name, "another holder")
-	v.lease(name, "it goes on leading", func(l cluster.Lease) bool { return l.Holder == first.Holder && l.Renewed.After(first.Renewed) })
+	v.lease(name, "it goes on leading", func(l live.Lease) bool { return l.Holder == first.Holder && l.Renewed.After(first.Renewed) })
 
 	v.revoke(name, first.Holder)
 	v.revoke(name, first.Holder)
 	if !bad.Running() {
 		v.t.Fatalf("the standby has ended:\n%s", bad.Tail(10))
 	}
-	second := v.lease(name, "the standby leads", func(l cluster.Lease) bool { return l.Holder != cluster.RevokedHolder })
+	second := v.lease(name, "the standby leads", func(l live.Lease) bool { return l.Holder != live.RevokedHolder })
 	if good.Running() || second.Holder == first.Holder || second.Transitions != first.Transitions+1 {
 		v.t.Fatalf("the first leader runs: %v; the lease was %+v, and is %+v", good.Running(), first, second)
 	}
@@ -125,12 +125,12 @@ func (v voters) realLeaderExits() {
 	if log := bad.Tail(10); !strings.Contains(log, "node-cidr-mask-size") {
 		v.t.Errorf("it has ended for another reason:\n%s", log)
 	}
-	v.lease(name, "it has not kept the lease for long", func(l cluster.Lease) bool { return l.Renewed.Sub(l.Acquired) < 2*l.Duration })
+	v.lease(name, "it has not kept the lease for long", func(l live.Lease) bool { return l.Renewed.Sub(l.Acquired) < 2*l.Duration })
 }
 
 func (v voters) writes() {
 	ctx, api := v.t.Context(), v.admin()
-	check := cluster.LeaseName{Namespace: metav1.NamespaceSystem, Name: "ichor-write-check"}
+	check := live.LeaseName{Namespace: metav1.NamespaceSystem, Name: "ichor-write-check"}
 	left := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: check.Name}}
 	_, err := api.CoordinationV1().Leases(check.Namespace).Create(ctx, left, metav1.CreateOptions{})
 	v.must(err)

@@ -4,7 +4,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 )
@@ -14,7 +14,7 @@ type fates struct {
 	config    *nodeConfig
 	fault     components.Exit
 	of        map[string]components.Fate
-	elections map[string]cluster.Election
+	elections map[string]live.Election
 	// etcdConfig is the first config of this boot. Talos does not restart etcd for a later one.
 	etcdConfig *nodeConfig
 	etcd       components.Fate

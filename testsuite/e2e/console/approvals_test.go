@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/browser"
@@ -51,7 +52,7 @@ func (w *world) lateApproval() {
 // restartDuringUpgrade kills the server, and approves a node directly meanwhile. The page then approves the last one.
 func (w *world) restartDuringUpgrade() {
 	// A worker reads these five minutes after its start. Until then, the picture would call the support of Talos unknown.
-	w.must(w.Store().Versions().PutTalos(w.T.Context(), cluster.TalosReleases{Versions: []string{e2e.OldTalos, e2e.NewTalos}, Read: time.Now()}))
+	w.must(w.Store().Versions().PutTalos(w.T.Context(), live.TalosReleases{Versions: []string{e2e.OldTalos, e2e.NewTalos}, Read: time.Now()}))
 	p := w.visit(operator, shopPage)
 	p.Wait(button("approve"))
 	// A supported Talos has no note.

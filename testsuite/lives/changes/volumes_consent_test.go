@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives"
@@ -116,7 +117,7 @@ func TestForcedDeletionWithoutKubernetes(t *testing.T) {
 		l.Pass(5 * time.Minute)
 		l.WantEvents(0, world.Deleted, 0)
 		l.Ichor("group", lives.Demo+"/"+lives.Workers)
-		accept := remedy.Losing(remedy.RemoveDead(lives.Demo, lives.Workers, node.Name[strings.LastIndex(node.Name, "-")+1:]), cluster.UnknownVolumes)
+		accept := remedy.Losing(remedy.RemoveDead(lives.Demo, lives.Workers, node.Name[strings.LastIndex(node.Name, "-")+1:]), live.UnknownVolumes)
 		l.Says(string(accept), "group", lives.Demo+"/"+lives.Workers)
 		l.Ichor(slices.DeleteFunc(advice.Words(accept)[1:], func(w string) bool { return w == "--wait" })...)
 		l.Pass(5 * time.Minute)

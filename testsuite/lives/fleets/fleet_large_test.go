@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 	"github.com/ichor-project/ichor/testsuite/lives"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
@@ -53,7 +53,7 @@ func TestLargeFleet(t *testing.T) {
 		}()
 		f.Base = base(0)
 		f.Create()
-		f.Must(f.World.Store().Versions().PutTalos(t.Context(), cluster.TalosReleases{Versions: lives.TalosVersions, Read: time.Now()}))
+		f.Must(f.World.Store().Versions().PutTalos(t.Context(), live.TalosReleases{Versions: lives.TalosVersions, Read: time.Now()}))
 
 		f.World.Kill(nodes(f, lost)[0].Name)
 		f.Base = base(1)

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/testsuite/lives"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -161,7 +162,7 @@ func (l labelled) fromGit() {
 	l.has("paused", 5)
 	l.types("", 1, "list --behind", "demo.yaml of source fleet is not applied (waiting)", "Kubernetes v1.35.2 has the newer patch",
 		"unknown for demo: the releases of Talos", "behind: 1 cluster")
-	l.Must(l.World.Store().Versions().PutTalos(l.T.Context(), cluster.TalosReleases{Versions: lives.TalosVersions, Read: time.Now()}))
+	l.Must(l.World.Store().Versions().PutTalos(l.T.Context(), live.TalosReleases{Versions: lives.TalosVersions, Read: time.Now()}))
 	l.types("", 1, "list --behind -o json", `"reason": "talos-patch"`, `"talosSupport": "ended"`, `"kubernetesSupportEnds": "2027-02-28"`)
 	l.types("", 0, "list --behind -l env=other", "are known to be behind")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
@@ -73,7 +74,7 @@ func (l troubled) wantCalm(since, created int) {
 }
 
 // wantBlamed requires a cause in the status, and no advice to give up a machine.
-func (l troubled) wantBlamed(want cluster.DatabaseFault, cause ...string) {
+func (l troubled) wantBlamed(want live.DatabaseFault, cause ...string) {
 	l.T.Helper()
 	text := l.Run("status", lives.Demo).Out
 	l.WantTexts("ichor status", text, cause...)
@@ -118,7 +119,7 @@ func TestNoMachineSuffersForTheDatabase(t *testing.T) {
 		l.told(3 * time.Minute)
 		l.database.SetAway(true)
 		l.told(10*time.Minute, outageBegun)
-		l.wantBlamed(cluster.DatabaseUnreachable, apiIsDown+"does not answer", "start the database")
+		l.wantBlamed(live.DatabaseUnreachable, apiIsDown+"does not answer", "start the database")
 		l.Says(apiIsDown, "group", lives.Demo+"/"+lives.Planes)
 		l.WantFirstLine(cluster.GroupID(lives.Demo, lives.Planes), "for the database")
 		l.returns()
@@ -196,7 +197,7 @@ func TestEachFaultOfTheDatabaseIsNamed(t *testing.T) {
 		since, plane := len(l.World.Events()), l.Machines(lives.Planes)[0]
 		l.World.Set(world.DatabaseUnrouted, true)
 		l.told(7*time.Minute, outageBegun)
-		l.wantBlamed(cluster.DatabaseUnreachable, "the Kubernetes API answers, but for the Ichor workers the database", "backups and changes fail")
+		l.wantBlamed(live.DatabaseUnreachable, "the Kubernetes API answers, but for the Ichor workers the database", "backups and changes fail")
 		l.World.Set(world.DatabaseUnrouted, false)
 		l.told(2*time.Minute, outageOver)
 
@@ -209,7 +210,7 @@ func TestEachFaultOfTheDatabaseIsNamed(t *testing.T) {
 
 		l.World.AddDatabase(troubledHost, lives.DatabasePassword)
 		l.told(7*time.Minute, outageBegun)
-		l.wantBlamed(cluster.DatabaseUnusable, apiIsDown+"does not have the objects", string(remedy.ListBackups(lives.Demo)))
+		l.wantBlamed(live.DatabaseUnusable, apiIsDown+"does not have the objects", string(remedy.ListBackups(lives.Demo)))
 		l.database.AnswerAt(troubledHost)
 		l.told(2*time.Minute, outageOver)
 		l.wantCalm(since, 0)
@@ -234,7 +235,7 @@ func TestEachFaultOfTheDatabaseIsNamed(t *testing.T) {
 
 		l.database.SetPassword("another")
 		l.Pass(2 * time.Minute)
-		l.wantBlamed(cluster.DatabaseRefuses, apiIsDown+"refuses: password authentication failed")
+		l.wantBlamed(live.DatabaseRefuses, apiIsDown+"refuses: password authentication failed")
 		l.World.SetSecret(troubledURL, world.DatabaseURL(troubledHost, "another"))
 		advice.Follow(l.T, l.Agreeing("status", lives.Demo), apiIsDown, remedy.ApplyEdited(remedy.File))
 		l.Pass(2 * time.Minute)
@@ -269,7 +270,7 @@ func TestTheDatabaseGoesBack(t *testing.T) {
 		l.told(3*time.Minute, "RepairStopped over")
 
 		l.Says(lost, "status", lives.Demo)
-		l.database.Age(cluster.WentBackShown)
+		l.database.Age(live.WentBackShown)
 		l.told(2*time.Minute, "DatabaseWentBack over")
 		if text := l.Run("status", lives.Demo).Out; strings.Contains(text, lost) || len(l.Record().Survivors.Nodes) > 0 {
 			l.T.Fatalf("after a day, %v are protected, and the status is:\n%s", l.Record().Survivors.Nodes, text)

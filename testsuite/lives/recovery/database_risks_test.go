@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/lives"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -20,13 +20,13 @@ func TestADatabaseThatCanLoseWrites(t *testing.T) {
 				t.Errorf("ichor %s exits with 0", args[0])
 			}
 		}
-		l.database.SetRisks(cluster.RiskAsyncStandby)
+		l.database.SetRisks(live.RiskAsyncStandby)
 		l.Await("status has it", func() bool { return strings.Contains(l.Run("status", lives.Demo).Out, problem) })
 		l.Says(problem, "doctor")
 		l.Ichor("apply", "-f", "-", "--yes") // the cluster goes on
 		l.told(10*time.Minute, "DatabaseAtRisk begun")
 
-		l.World.AddDatabase("other.example.com", lives.DatabasePassword).SetRisks(cluster.RiskAsyncStandby)
+		l.World.AddDatabase("other.example.com", lives.DatabasePassword).SetRisks(live.RiskAsyncStandby)
 		l.World.SetSecret("env:OTHER", world.DatabaseURL("other.example.com", lives.DatabasePassword))
 		other := strings.NewReplacer("name: "+lives.Demo, "name: other", troubledURL, "env:OTHER").Replace(l.File.String())
 		refused(other, "doctor", "-f", "-")
@@ -43,12 +43,12 @@ func TestADatabaseThatCanLoseWrites(t *testing.T) {
 
 func TestABucketThatExpiresOrKeepsFiles(t *testing.T) {
 	beforeSQLite(t, func(s *replicated) {
-		s.World.Bucket().SetRisks(cluster.RiskExpiry)
+		s.World.Bucket().SetRisks(live.RiskExpiry)
 		s.refuses(lives.ApplyFile, "a lifecycle rule of the bucket expires")
 		s.World.Bucket().SetRisks()
 		s.does(lives.ApplyFile)
 		shows := func() bool { return strings.Contains(s.Run("status", lives.Demo).Out, "the bucket does not delete") }
-		s.World.Bucket().SetRisks(cluster.RiskNoDeletions)
+		s.World.Bucket().SetRisks(live.RiskNoDeletions)
 		s.Await("status has it", shows)
 		s.World.Bucket().SetRisks()
 		s.Await("it is over", func() bool { return !shows() })

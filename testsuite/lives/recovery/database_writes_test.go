@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
@@ -26,11 +27,11 @@ func TestAnAPIThatOnlyAnswersIsAnOutage(t *testing.T) {
 		}
 		for _, c := range []struct {
 			set         func(on bool)
-			fault       cluster.DatabaseFault
+			fault       live.DatabaseFault
 			alert, text string
 		}{
-			{stall(fault.NoWrites), cluster.DatabaseUnwritable, "DatabaseUnavailable", stands + "confirms no writes"},
-			{stall(fault.OpenWrite), cluster.DatabaseBlocked, "DatabaseUnavailable", stands + "has an open write"},
+			{stall(fault.NoWrites), live.DatabaseUnwritable, "DatabaseUnavailable", stands + "confirms no writes"},
+			{stall(fault.OpenWrite), live.DatabaseBlocked, "DatabaseUnavailable", stands + "has an open write"},
 			{func(on bool) { l.World.HoldWatches(on, plane) }, "", "APIServerDown", "the watches of its API server do not see new writes"},
 			{func(on bool) { l.World.RefuseWrites(plane, on) }, "", "APIServerDown", "its API server does not work. Kubernetes cannot make changes"},
 		} {

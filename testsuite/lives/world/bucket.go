@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -20,7 +21,7 @@ type Bucket struct {
 	w      *World
 	secret string
 	away   bool
-	risks  []cluster.DatabaseRisk
+	risks  []live.DatabaseRisk
 	// generations are by their addresses, and kept has those of clusters.
 	generations map[string]*generation
 	kept        map[string]bool
@@ -43,7 +44,7 @@ func BucketURL(secret, prefix string) string {
 func (w *World) Bucket() *Bucket { return w.bucket }
 
 // SetRisks changes its rules.
-func (b *Bucket) SetRisks(risks ...cluster.DatabaseRisk) { b.w.change(func() { b.risks = risks }) }
+func (b *Bucket) SetRisks(risks ...live.DatabaseRisk) { b.w.change(func() { b.risks = risks }) }
 
 // SetSecret replaces the one that it accepts.
 func (b *Bucket) SetSecret(secret string) { b.w.change(func() { b.secret = secret }) }

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -76,7 +77,7 @@ func (a replicaAPI) Probe(ctx context.Context) error {
 	return a.call(ctx, a.b.w.read, func() error { return nil })
 }
 
-func (a replicaAPI) Risks(ctx context.Context, _ int) (out []cluster.DatabaseRisk, err error) {
+func (a replicaAPI) Risks(ctx context.Context, _ int) (out []live.DatabaseRisk, err error) {
 	err = a.call(ctx, a.b.w.read, func() error {
 		out = a.b.risks
 		return nil

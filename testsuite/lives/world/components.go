@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 )
@@ -49,13 +50,13 @@ type programs struct {
 
 type campaign struct {
 	in *components.Election
-	cluster.Election
+	live.Election
 	fate components.Fate
 }
 
 type electionKey struct {
 	uid   string
-	lease cluster.LeaseName
+	lease live.LeaseName
 }
 
 // judge finds the components that exit. Talos restarts etcd only with the node.
@@ -164,7 +165,7 @@ func (w *World) campaign(m *machine, c *config) {
 	}
 }
 
-func (w *World) election(of cluster.Ref, lease cluster.LeaseName) *components.Election {
+func (w *World) election(of cluster.Ref, lease live.LeaseName) *components.Election {
 	key := electionKey{of.UID, lease}
 	if w.elections[key] == nil {
 		w.elections[key] = &components.Election{}

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -31,10 +32,10 @@ type config struct {
 	// discovers says that it uses the discovery service.
 	discovers bool
 	provider  coreconfig.Provider
-	images    cluster.Images
+	images    live.Images
 	// versions are those of the kubelet and of the static pods, by component.
 	versions      map[string]string
-	elections     map[string]cluster.Election
+	elections     map[string]live.Election
 	settings      plan.NodeSettings
 	registersWith []cluster.Taint
 	// fixed is the part that Talos 1.13 changes only with a reboot.
@@ -49,7 +50,7 @@ type config struct {
 	machineToken   string
 	// kine is nil unless the API server stores its objects in a database.
 	kine    *machineconfig.Kine
-	kinePod cluster.SystemPod
+	kinePod live.SystemPod
 }
 
 func (c *configs) parse(text secrets.Value) (*config, error) {

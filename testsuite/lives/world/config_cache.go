@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/worker/adapter"
@@ -66,8 +66,8 @@ func (c *configs) WithAddress(config secrets.Value, address string) (secrets.Val
 	return cached(c, keyOf("address", config, address), func() (secrets.Value, error) { return c.Configs.WithAddress(config, address) })
 }
 
-func (c *configs) Images(config secrets.Value) (cluster.Images, error) {
-	return cached(c, keyOf("images", config), func() (cluster.Images, error) { return c.Configs.Images(config) })
+func (c *configs) Images(config secrets.Value) (live.Images, error) {
+	return cached(c, keyOf("images", config), func() (live.Images, error) { return c.Configs.Images(config) })
 }
 
 func (c *configs) NodeSettings(config secrets.Value) (plan.NodeSettings, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -33,7 +34,7 @@ type Database struct {
 	// stall is why it answers reads only, and connections is its limit.
 	stall       fault.Reason
 	connections int
-	risks       []cluster.DatabaseRisk
+	risks       []live.DatabaseRisk
 }
 
 // AddDatabase creates an empty database at a host.
@@ -63,7 +64,7 @@ func (d *Database) SetPassword(password string) { d.w.change(func() { d.password
 func (d *Database) SetAway(away bool) { d.w.change(func() { d.away = away }) }
 
 // SetRisks changes the settings of its server.
-func (d *Database) SetRisks(risks ...cluster.DatabaseRisk) { d.w.change(func() { d.risks = risks }) }
+func (d *Database) SetRisks(risks ...live.DatabaseRisk) { d.w.change(func() { d.risks = risks }) }
 
 // Damage makes the rows unreadable for a backup.
 func (d *Database) Damage() { d.w.change(func() { d.damaged = true }) }
@@ -98,8 +99,8 @@ func (d *Database) Owner() (out cluster.Ref) {
 	return out
 }
 
-func (d *Database) describe(db secrets.Database) cluster.DatabaseState {
-	return cluster.DatabaseState{
+func (d *Database) describe(db secrets.Database) live.DatabaseState {
+	return live.DatabaseState{
 		Address: db.Address(), Owner: d.owner, Objects: d.state != nil, Emptied: d.state != nil && len(d.state.objects) == 0,
 		MayCreate: true, MayUse: true, Connections: d.connections, WentBack: d.wentBack, Risks: d.risks,
 	}
@@ -180,7 +181,7 @@ func (a databaseAPI) write(ctx context.Context, db secrets.Database, f func(*Dat
 	return err
 }
 
-func (a databaseAPI) Inspect(ctx context.Context, db secrets.Database) (out cluster.DatabaseState, err error) {
+func (a databaseAPI) Inspect(ctx context.Context, db secrets.Database) (out live.DatabaseState, err error) {
 	err = a.w.read(ctx, a.on(db, func(d *Database) error {
 		out = d.describe(db)
 		return nil

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/etcdsim"
@@ -120,20 +120,20 @@ func (a machineAPI) Bootstrap(ctx context.Context, bundle secrets.Value, address
 	})
 }
 
-func (a machineAPI) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
-	return readNode(ctx, a, bundle, address, func(m *machine) cluster.EtcdHealth {
+func (a machineAPI) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (live.EtcdHealth, error) {
+	return readNode(ctx, a, bundle, address, func(m *machine) live.EtcdHealth {
 		e := m.etcd
 		switch {
 		case !m.controlPlane():
-			return cluster.EtcdHealth{}
+			return live.EtcdHealth{}
 		case m.exits(components.Etcd):
-			return cluster.EtcdHealth{Service: "Waiting"}
+			return live.EtcdHealth{Service: "Waiting"}
 		case e == nil && !m.left:
-			return cluster.EtcdHealth{Service: "Preparing"}
+			return live.EtcdHealth{Service: "Preparing"}
 		case e == nil || !e.runsOn(m):
-			return cluster.EtcdHealth{Service: "Finished"}
+			return live.EtcdHealth{Service: "Finished"}
 		}
-		h := cluster.EtcdHealth{Running: true, Service: "Running", MemberID: e.ids[m], Leader: e.now().Leader(), Learner: e.learns(m), Storage: "3.6.0"}
+		h := live.EtcdHealth{Running: true, Service: "Running", MemberID: e.ids[m], Leader: e.now().Leader(), Learner: e.learns(m), Storage: "3.6.0"}
 		if h.Leader == 0 {
 			h.Errors = []string{etcdsim.ErrNoLeader.Error()}
 		}
@@ -141,12 +141,12 @@ func (a machineAPI) EtcdHealth(ctx context.Context, bundle secrets.Value, addres
 			return h
 		}
 		for _, alarm := range e.sim.Alarms(false) {
-			h.Alarms = append(h.Alarms, cluster.EtcdAlarm{Type: alarm.Type, Member: alarm.Member})
+			h.Alarms = append(h.Alarms, live.EtcdAlarm{Type: alarm.Type, Member: alarm.Member})
 		}
 		for _, o := range e.members {
-			h.Members = append(h.Members, cluster.EtcdMember{ID: e.ids[o], Name: o.Name, Address: o.Private, Learner: e.learns(o)})
+			h.Members = append(h.Members, live.EtcdMember{ID: e.ids[o], Name: o.Name, Address: o.Private, Learner: e.learns(o)})
 		}
-		slices.SortFunc(h.Members, func(a, b cluster.EtcdMember) int { return strings.Compare(a.Name, b.Name) })
+		slices.SortFunc(h.Members, func(a, b live.EtcdMember) int { return strings.Compare(a.Name, b.Name) })
 		return h
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -36,19 +36,19 @@ type inspector struct {
 	nodes machineAPI
 }
 
-func (inspector) Authorities(bundle secrets.Value) ([]cluster.Certificate, error) {
+func (inspector) Authorities(bundle secrets.Value) ([]live.Certificate, error) {
 	return talos.Authorities(bundle)
 }
 
-func (i inspector) Node(ctx context.Context, bundle secrets.Value, address string) (cluster.Inspection, error) {
+func (i inspector) Node(ctx context.Context, bundle secrets.Value, address string) (live.Inspection, error) {
 	f, err := i.nodes.Facts(ctx, bundle, address)
-	return cluster.Inspection{FreeBytes: f.FreeBytes, DiskBytes: diskBytes}, err
+	return live.Inspection{FreeBytes: f.FreeBytes, DiskBytes: diskBytes}, err
 }
 
-func (inspector) Refusals(config secrets.Value, on cluster.RunsWith) ([]cluster.RefusedSetting, error) {
+func (inspector) Refusals(config secrets.Value, on live.RunsWith) ([]live.RefusedSetting, error) {
 	return machineconfig.Refusals(config, on)
 }
 
-func (inspector) PatchWithout(patch []byte, settings []cluster.RefusedSetting) ([]byte, error) {
+func (inspector) PatchWithout(patch []byte, settings []live.RefusedSetting) ([]byte, error) {
 	return machineconfig.PatchWithout(patch, settings)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
 )
 
@@ -82,7 +83,7 @@ func (a account) PrivateAddresses(ctx context.Context, have []cloud.Resource) (o
 
 // arrives reports whether a call of the machine API for an address gets to a machine. Nodes admit each other, and load balancers.
 func (w *World) arrives(ctx context.Context, m *machine, address string) bool {
-	r, relayed := cluster.RelayOf(ctx)
+	r, relayed := live.RelayOf(ctx)
 	if !relayed {
 		return w.reaches(m, address) && w.letsWorkerIn(m, cloud.TalosPort)
 	}

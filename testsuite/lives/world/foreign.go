@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -151,7 +152,7 @@ func (r Reader) Discovered(ctx context.Context, bundle secrets.Value, address st
 }
 
 // KubeNodes lists the Node objects of the cluster that was added first.
-func (r Reader) KubeNodes(ctx context.Context, bundle secrets.Value, _ string) ([]cluster.KubeNode, error) {
+func (r Reader) KubeNodes(ctx context.Context, bundle secrets.Value, _ string) ([]live.KubeNode, error) {
 	client, err := r.w.configs.client(bundle)
 	if err != nil {
 		return nil, err

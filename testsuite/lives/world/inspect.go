@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/service/inspect"
@@ -23,14 +24,14 @@ type inspection struct {
 	logs  Logs
 }
 
-func (i inspection) Report(ctx context.Context, bundle secrets.Value, address string) (cluster.MachineReport, error) {
+func (i inspection) Report(ctx context.Context, bundle secrets.Value, address string) (live.MachineReport, error) {
 	f, err := i.talos.Facts(ctx, bundle, address)
 	if err != nil {
-		return cluster.MachineReport{}, err
+		return live.MachineReport{}, err
 	}
-	return readNode(ctx, i.talos, bundle, address, func(m *machine) cluster.MachineReport {
-		kubelet := cluster.TalosService{ID: "kubelet", State: "Running", Checked: true, Healthy: !m.exits(upgradeplan.ComponentKubelet)}
-		return cluster.MachineReport{Version: f.Version, Stage: f.Stage, Ready: f.Ready, Unmet: f.Unmet, Services: []cluster.TalosService{kubelet}}
+	return readNode(ctx, i.talos, bundle, address, func(m *machine) live.MachineReport {
+		kubelet := live.TalosService{ID: "kubelet", State: "Running", Checked: true, Healthy: !m.exits(upgradeplan.ComponentKubelet)}
+		return live.MachineReport{Version: f.Version, Stage: f.Stage, Ready: f.Ready, Unmet: f.Unmet, Services: []live.TalosService{kubelet}}
 	})
 }
 
@@ -42,18 +43,18 @@ func (i inspection) Log(ctx context.Context, bundle secrets.Value, address, serv
 	return i.logs(name, service, bundle, to)
 }
 
-func (i inspection) Object(ctx context.Context, rec cluster.Record, bundle secrets.Value, node string) (cluster.NodeReport, error) {
+func (i inspection) Object(ctx context.Context, rec cluster.Record, bundle secrets.Value, node string) (live.NodeReport, error) {
 	all, err := i.Versions(ctx, rec, bundle)
-	if at := slices.IndexFunc(all, func(n cluster.NodeReport) bool { return n.Name == node }); at >= 0 {
+	if at := slices.IndexFunc(all, func(n live.NodeReport) bool { return n.Name == node }); at >= 0 {
 		return all[at], nil
 	}
 	if err == nil {
 		err = fault.New(fault.NotFound, "read node "+node, "it does not exist")
 	}
-	return cluster.NodeReport{}, err
+	return live.NodeReport{}, err
 }
 
-func (i inspection) Versions(ctx context.Context, rec cluster.Record, bundle secrets.Value) (out []cluster.NodeReport, err error) {
+func (i inspection) Versions(ctx context.Context, rec cluster.Record, bundle secrets.Value) (out []live.NodeReport, err error) {
 	w := i.talos.w
 	client, err := w.configs.client(bundle)
 	if err != nil {
@@ -62,9 +63,9 @@ func (i inspection) Versions(ctx context.Context, rec cluster.Record, bundle sec
 	err = kubeAPI{w: w, of: rec.Ref, client: client}.read(ctx, func(s *kubeState) error {
 		for _, m := range w.machines {
 			if n := s.nodes[m.Name]; n != nil && m.cluster() == rec.Ref {
-				ready := cluster.NodeCondition{Type: "Ready", Status: map[bool]string{true: "True", false: "False"}[n.Ready], Message: n.Reason}
-				out = append(out, cluster.NodeReport{
-					Name: n.Name, Talos: m.system.version, Kubelet: n.Version, Cordoned: n.Cordoned, Conditions: []cluster.NodeCondition{ready},
+				ready := live.NodeCondition{Type: "Ready", Status: map[bool]string{true: "True", false: "False"}[n.Ready], Message: n.Reason}
+				out = append(out, live.NodeReport{
+					Name: n.Name, Talos: m.system.version, Kubelet: n.Version, Cordoned: n.Cordoned, Conditions: []live.NodeCondition{ready},
 				})
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -131,6 +132,6 @@ func (k kubeAPI) RemovedAPIs(ctx context.Context, _, _ string) ([]plan.Refusal, 
 	return nil, k.Ready(ctx)
 }
 
-func (k kubeAPI) RolledOut(ctx context.Context, _ cluster.WorkloadRef) error { return k.Ready(ctx) }
-func (k kubeAPI) TouchAPIEndpoints(ctx context.Context) error                { return k.Ready(ctx) }
-func (k kubeAPI) AutoscalerVersion(ctx context.Context) (string, error)      { return "", k.Ready(ctx) }
+func (k kubeAPI) RolledOut(ctx context.Context, _ live.WorkloadRef) error { return k.Ready(ctx) }
+func (k kubeAPI) TouchAPIEndpoints(ctx context.Context) error             { return k.Ready(ctx) }
+func (k kubeAPI) AutoscalerVersion(ctx context.Context) (string, error)   { return "", k.Ready(ctx) }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // apiServerRenewal is how often an API server renews its own Lease (IdentityLeaseRenewIntervalPeriod).
@@ -55,7 +55,7 @@ func (k kubeAPI) WatchWrite(ctx context.Context) error {
 	})
 }
 
-func (k kubeAPI) Lease(ctx context.Context, name cluster.LeaseName) (out cluster.Lease, err error) {
+func (k kubeAPI) Lease(ctx context.Context, name live.LeaseName) (out live.Lease, err error) {
 	err = k.read(ctx, func(*kubeState) error {
 		if out = k.w.election(k.of, name).Lease(time.Now()); out.Holder == "" {
 			return fault.New(fault.NotFound, "read Lease "+name.String(), "there is none")
@@ -65,9 +65,9 @@ func (k kubeAPI) Lease(ctx context.Context, name cluster.LeaseName) (out cluster
 	return out, err
 }
 
-func (k kubeAPI) APIServerLease(ctx context.Context, node string) (out cluster.Lease, err error) {
+func (k kubeAPI) APIServerLease(ctx context.Context, node string) (out live.Lease, err error) {
 	err = k.read(ctx, func(*kubeState) error {
-		out = cluster.Lease{Holder: "apiserver_" + node, Duration: time.Hour}
+		out = live.Lease{Holder: "apiserver_" + node, Duration: time.Hour}
 		if slices.ContainsFunc(k.w.apiServers(k.of), func(m *machine) bool { return m.Name == node && !m.readOnly }) {
 			out.Renewed = time.Now().Truncate(apiServerRenewal)
 		}
@@ -76,12 +76,12 @@ func (k kubeAPI) APIServerLease(ctx context.Context, node string) (out cluster.L
 	return out, err
 }
 
-func (k kubeAPI) RevokeLease(ctx context.Context, name cluster.LeaseName, holder string) error {
+func (k kubeAPI) RevokeLease(ctx context.Context, name live.LeaseName, holder string) error {
 	return k.write(ctx, func(*kubeState) error {
 		e := k.w.election(k.of, name)
 		if l := e.Lease(time.Now()); l.Holder == holder {
 			k.note(ctx, SteppedDown, l.Host())
-			e.Overwrite(time.Now(), cluster.RevokedHolder)
+			e.Overwrite(time.Now(), live.RevokedHolder)
 		}
 		return nil
 	})

@@ -9,13 +9,14 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // podTime is how long the successor of an evicted pod takes to be ready. The budget allows one such pod.
 const podTime = 4 * time.Second
 
 // node returns a Node object. Its provider ID serves as its uid.
-func (s *kubeState) node(id cluster.NodeID) (*nodeObject, error) {
+func (s *kubeState) node(id live.NodeID) (*nodeObject, error) {
 	n := s.nodes[id.Name]
 	if n == nil || len(id.Machines) > 0 && n.ProviderID != "" && !slices.Contains(id.Machines, n.ProviderID) {
 		return nil, fault.New(fault.NotFound, "read node "+id.Name, "there is none")
@@ -25,7 +26,7 @@ func (s *kubeState) node(id cluster.NodeID) (*nodeObject, error) {
 
 func (k kubeAPI) readNode(ctx context.Context, name string, f func(*nodeObject)) error {
 	return k.read(ctx, func(s *kubeState) error {
-		n, err := s.node(cluster.NodeID{Name: name})
+		n, err := s.node(live.NodeID{Name: name})
 		if err == nil {
 			f(n)
 		}
@@ -33,7 +34,7 @@ func (k kubeAPI) readNode(ctx context.Context, name string, f func(*nodeObject))
 	})
 }
 
-func (k kubeAPI) changeNode(ctx context.Context, id cluster.NodeID, f func(*kubeState, *nodeObject) error) error {
+func (k kubeAPI) changeNode(ctx context.Context, id live.NodeID, f func(*kubeState, *nodeObject) error) error {
 	return k.write(ctx, func(s *kubeState) error {
 		n, err := s.node(id)
 		if err != nil {
@@ -54,7 +55,7 @@ func (k kubeAPI) note(ctx context.Context, kind Kind, name string) {
 	k.w.noteNamed(callerOf(ctx), kind, k.of, name)
 }
 
-func (k kubeAPI) Nodes(ctx context.Context) (out []cluster.KubeNode, err error) {
+func (k kubeAPI) Nodes(ctx context.Context) (out []live.KubeNode, err error) {
 	err = k.read(ctx, func(s *kubeState) error {
 		for _, name := range slices.Sorted(maps.Keys(s.nodes)) {
 			out = append(out, s.nodes[name].KubeNode)
@@ -64,35 +65,35 @@ func (k kubeAPI) Nodes(ctx context.Context) (out []cluster.KubeNode, err error) 
 	return out, err
 }
 
-func (k kubeAPI) GetNode(ctx context.Context, name string) (out cluster.KubeNode, err error) {
+func (k kubeAPI) GetNode(ctx context.Context, name string) (out live.KubeNode, err error) {
 	err = k.readNode(ctx, name, func(n *nodeObject) { out = n.KubeNode })
 	return out, err
 }
 
 func (k kubeAPI) SetProviderID(ctx context.Context, name, id string) error {
-	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+	return k.changeNode(ctx, live.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
 		n.ProviderID = cmp.Or(n.ProviderID, id)
 		return nil
 	})
 }
 
-func (k kubeAPI) DeleteNode(ctx context.Context, id cluster.NodeID) error {
+func (k kubeAPI) DeleteNode(ctx context.Context, id live.NodeID) error {
 	return unlessAbsent(k.changeNode(ctx, id, func(s *kubeState, n *nodeObject) error {
 		delete(s.nodes, n.Name)
 		return nil
 	}))
 }
 
-func (k kubeAPI) CordonNode(ctx context.Context, id cluster.NodeID) (uid string, err error) {
+func (k kubeAPI) CordonNode(ctx context.Context, id live.NodeID) (uid string, err error) {
 	return k.cordon(ctx, id, false)
 }
 
-func (k kubeAPI) CordonForRemoval(ctx context.Context, id cluster.NodeID) (uid string, err error) {
+func (k kubeAPI) CordonForRemoval(ctx context.Context, id live.NodeID) (uid string, err error) {
 	return k.cordon(ctx, id, true)
 }
 
 func (k kubeAPI) UncordonNode(ctx context.Context, name string) error {
-	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+	return k.changeNode(ctx, live.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
 		if n.Removal {
 			n.Cordoned = n.Cordoned && !n.RemovalCordoned
 			n.Deleting, n.Removal, n.RemovalCordoned = false, false, false
@@ -101,7 +102,7 @@ func (k kubeAPI) UncordonNode(ctx context.Context, name string) error {
 	})
 }
 
-func (k kubeAPI) cordon(ctx context.Context, id cluster.NodeID, removal bool) (uid string, err error) {
+func (k kubeAPI) cordon(ctx context.Context, id live.NodeID, removal bool) (uid string, err error) {
 	err = k.changeNode(ctx, id, func(_ *kubeState, n *nodeObject) error {
 		if !n.Deleting || !removal {
 			n.Removal, n.RemovalCordoned = removal, removal && (!n.Cordoned || n.HolderCordoned)
@@ -116,7 +117,7 @@ func (k kubeAPI) cordon(ctx context.Context, id cluster.NodeID, removal bool) (u
 }
 
 func (k kubeAPI) HoldNode(ctx context.Context, name, holder string, cordon bool) error {
-	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+	return k.changeNode(ctx, live.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
 		if n.Holder != "" && n.Holder != holder && !cluster.HolderYields(n.Holder) {
 			return fault.New(fault.Conflict, "hold node "+name, "it is held by %s", n.Holder)
 		}
@@ -129,7 +130,7 @@ func (k kubeAPI) HoldNode(ctx context.Context, name, holder string, cordon bool)
 }
 
 func (k kubeAPI) ReleaseNode(ctx context.Context, name, holder string) error {
-	return unlessAbsent(k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+	return unlessAbsent(k.changeNode(ctx, live.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
 		if n.Holder == holder {
 			n.Cordoned = n.Cordoned && (n.Deleting || !n.HolderCordoned)
 			n.Holder, n.HolderCordoned = "", false
@@ -145,7 +146,7 @@ type drain struct {
 }
 
 // DrainRound evicts a pod that is not ready whatever the budget allows, as the policy AlwaysAllow does.
-func (k kubeAPI) DrainRound(ctx context.Context, d cluster.Drain) (out cluster.DrainState, err error) {
+func (k kubeAPI) DrainRound(ctx context.Context, d live.Drain) (out live.DrainState, err error) {
 	err = k.changeNode(ctx, d.Node, func(s *kubeState, n *nodeObject) error {
 		if k.w.drains[n.Name].id != d.ID {
 			k.w.drains[n.Name] = drain{d.ID, time.Now()}
@@ -155,12 +156,12 @@ func (k kubeAPI) DrainRound(ctx context.Context, d cluster.Drain) (out cluster.D
 		case protected && !d.Final:
 			return fault.New(fault.Invalid, "drain node "+n.Name, "may not evict Pods with local storage: default/web-%s", n.Name)
 		case protected:
-			out.Pods = []cluster.RemainingPod{{Namespace: "default", Name: "web-" + n.Name, Why: "has an emptyDir"}}
+			out.Pods = []live.RemainingPod{{Namespace: "default", Name: "web-" + n.Name, Why: "has an emptyDir"}}
 		case n.Ready && (k.w.faults[BudgetBlocks] || k.w.faults[BudgetIsStuck] || time.Now().Before(s.disrupted)):
-			out.Pods = []cluster.RemainingPod{
+			out.Pods = []live.RemainingPod{
 				{Namespace: "default", Name: "web-" + n.Name, Why: "PodDisruptionBudget default/web allows no eviction", Budget: "web"},
 			}
-			out.Queued = !k.w.faults[BudgetIsStuck] && time.Since(s.disrupted.Add(-podTime)) < cluster.BudgetTurn
+			out.Queued = !k.w.faults[BudgetIsStuck] && time.Since(s.disrupted.Add(-podTime)) < live.BudgetTurn
 		default:
 			k.note(ctx, Evicted, n.Name)
 			n.pod, s.disrupted = false, time.Now().Add(podTime)
@@ -171,7 +172,7 @@ func (k kubeAPI) DrainRound(ctx context.Context, d cluster.Drain) (out cluster.D
 }
 
 func (k kubeAPI) SetTaints(ctx context.Context, name string, off, on []cluster.Taint) error {
-	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+	return k.changeNode(ctx, live.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
 		n.Taints = append(slices.DeleteFunc(slices.Clone(n.Taints), func(t cluster.Taint) bool {
 			return slices.Contains(off, t) || slices.ContainsFunc(on, func(o cluster.Taint) bool { return o.Key == t.Key && o.Effect == t.Effect })
 		}), on...)
@@ -180,16 +181,16 @@ func (k kubeAPI) SetTaints(ctx context.Context, name string, off, on []cluster.T
 }
 
 func (k kubeAPI) SetLabels(ctx context.Context, name string, labels []cluster.Tag) error {
-	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+	return k.changeNode(ctx, live.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
 		n.label(nil, labels)
 		return nil
 	})
 }
 
-func (k kubeAPI) StaticPod(ctx context.Context, node, component string) (out cluster.StaticPod, err error) {
+func (k kubeAPI) StaticPod(ctx context.Context, node, component string) (out live.StaticPod, err error) {
 	err = k.readNode(ctx, node, func(n *nodeObject) {
 		down, _ := k.podState(node, component)
-		out = cluster.StaticPod{Version: n.config.versions[component], Ready: n.Ready && !down}
+		out = live.StaticPod{Version: n.config.versions[component], Ready: n.Ready && !down}
 	})
 	if err == nil && out.Version == "" {
 		err = fault.New(fault.NotFound, "read the pod of "+component, "%s has none", node)
@@ -197,11 +198,11 @@ func (k kubeAPI) StaticPod(ctx context.Context, node, component string) (out clu
 	return out, err
 }
 
-func (k kubeAPI) SystemPods(ctx context.Context, node string) (out []cluster.SystemPod, err error) {
+func (k kubeAPI) SystemPods(ctx context.Context, node string) (out []live.SystemPod, err error) {
 	err = k.readNode(ctx, node, func(n *nodeObject) {
-		out = []cluster.SystemPod{{Of: "DaemonSet kube-system/kube-proxy", Lacks: n.Reason, Started: n.started}}
+		out = []live.SystemPod{{Of: "DaemonSet kube-system/kube-proxy", Lacks: n.Reason, Started: n.started}}
 		for name, annotations := range n.config.staticPods() {
-			pod := cluster.SystemPod{Of: name, Static: true, Lacks: n.Reason, Started: n.started, Annotations: annotations}
+			pod := live.SystemPod{Of: name, Static: true, Lacks: n.Reason, Started: n.started, Annotations: annotations}
 			down, exited := k.podState(node, name)
 			if down {
 				pod.Lacks = "is not ready (CrashLoopBackOff)"
@@ -255,7 +256,7 @@ func (k kubeAPI) PinnedVolumes(ctx context.Context, nodes []string) (map[string]
 }
 
 func (k kubeAPI) KeepNode(ctx context.Context, name string) error {
-	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+	return k.changeNode(ctx, live.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
 		if n.Deleting {
 			n.Cordoned, n.Deleting, n.Removal, n.RemovalCordoned = false, false, false, false
 		}

@@ -12,19 +12,20 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // manifestObject is an object of a manifest with its values by path.
 type manifestObject struct {
-	cluster.ObjectChange
+	live.ObjectChange
 	fields map[string]string
 }
 
 func decode(name string, manifests ...[]byte) (out []manifestObject, err error) {
 	all, err := kube.Decode(name, bytes.Join(manifests, []byte("\n---\n")))
 	for _, u := range all {
-		name := cluster.ObjectChange{APIVersion: u.GetAPIVersion(), Kind: u.GetKind(), Namespace: u.GetNamespace(), Name: u.GetName()}
+		name := live.ObjectChange{APIVersion: u.GetAPIVersion(), Kind: u.GetKind(), Namespace: u.GetNamespace(), Name: u.GetName()}
 		o := manifestObject{name, map[string]string{}}
 		flatten("", u.Object, o.fields)
 		out = append(out, o)
@@ -43,25 +44,25 @@ func flatten(path string, value any, to map[string]string) {
 }
 
 // apply replaces objects. Secrets are merged, since their keys have different managers.
-func (s *kubeState) apply(name string, manifest []byte, dry bool) (out []cluster.ObjectChange, err error) {
+func (s *kubeState) apply(name string, manifest []byte, dry bool) (out []live.ObjectChange, err error) {
 	objects, err := decode(name, manifest)
 	for _, o := range objects {
 		if strings.Contains(fmt.Sprint(o.fields), Broken) {
 			return out, fault.New(fault.Invalid, "apply manifest "+name, "%s is refused by an admission webhook", o)
 		}
-		live, want := s.objects[o.String()], map[string]string{}
+		has, want := s.objects[o.String()], map[string]string{}
 		if o.Kind == "Secret" {
-			maps.Copy(want, live)
+			maps.Copy(want, has)
 		}
 		maps.Copy(want, o.fields)
 		switch {
-		case live == nil:
-			o.Change = cluster.ChangeCreated
-		case maps.Equal(live, want):
-			o.Change = cluster.ChangeUnchanged
+		case has == nil:
+			o.Change = live.ChangeCreated
+		case maps.Equal(has, want):
+			o.Change = live.ChangeUnchanged
 		default:
-			paths := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(live)), maps.Keys(want)))))
-			o.Change, o.Fields = cluster.ChangeChanged, slices.DeleteFunc(paths, func(p string) bool { return live[p] == want[p] })
+			paths := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(has)), maps.Keys(want)))))
+			o.Change, o.Fields = live.ChangeChanged, slices.DeleteFunc(paths, func(p string) bool { return has[p] == want[p] })
 		}
 		if out = append(out, o.ObjectChange); !dry {
 			s.objects[o.String()] = want
@@ -70,7 +71,7 @@ func (s *kubeState) apply(name string, manifest []byte, dry bool) (out []cluster
 	return out, err
 }
 
-func (k kubeAPI) apply(ctx context.Context, name string, manifest []byte, dry bool) (out []cluster.ObjectChange, err error) {
+func (k kubeAPI) apply(ctx context.Context, name string, manifest []byte, dry bool) (out []live.ObjectChange, err error) {
 	by := k.write
 	if dry {
 		by = k.read
@@ -89,11 +90,11 @@ func (k kubeAPI) Apply(ctx context.Context, name string, manifest []byte) error 
 	return err
 }
 
-func (k kubeAPI) DiffManifests(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectChange, error) {
+func (k kubeAPI) DiffManifests(ctx context.Context, name string, manifest []byte) ([]live.ObjectChange, error) {
 	return k.apply(ctx, name, manifest, true)
 }
 
-func (k kubeAPI) Bootstrap(ctx context.Context, manifest []byte, opts cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
+func (k kubeAPI) Bootstrap(ctx context.Context, manifest []byte, opts live.BootstrapOptions) ([]live.ObjectChange, error) {
 	return k.apply(ctx, "of Talos", manifest, opts.DryRun)
 }
 
@@ -102,7 +103,7 @@ func (k kubeAPI) EnsureSecret(ctx context.Context, namespace, name, key string, 
 		namespace, name, key, base64.StdEncoding.EncodeToString(value.Reveal())))
 }
 
-func (k kubeAPI) EnsureCredentials(ctx context.Context, namespace, name, key string, value secrets.Value) ([]cluster.WorkloadRef, error) {
+func (k kubeAPI) EnsureCredentials(ctx context.Context, namespace, name, key string, value secrets.Value) ([]live.WorkloadRef, error) {
 	return nil, k.EnsureSecret(ctx, namespace, name, key, value)
 }
 
@@ -126,19 +127,19 @@ func (kubeAPI) Covers(former []byte, current [][]byte) bool {
 	return err == nil && len(left) == 0
 }
 
-func (k kubeAPI) Prune(ctx context.Context, former, current [][]byte) (out []cluster.ObjectChange, err error) {
+func (k kubeAPI) Prune(ctx context.Context, former, current [][]byte) (out []live.ObjectChange, err error) {
 	err = k.write(ctx, func(s *kubeState) error {
 		left, err := dropped(former, current)
 		for _, o := range left {
 			switch {
 			case s.objects[o.String()] == nil:
-				o.Change = cluster.ChangeAbsent
+				o.Change = live.ChangeAbsent
 			case cluster.IsKeptKind(o.Kind):
-				o.Change, o.Why = cluster.ChangeLeft, "it may hold data"
+				o.Change, o.Why = live.ChangeLeft, "it may hold data"
 			case s.objects[o.String()]["metadata.finalizers"] != "": // no controller removes one
-				o.Change, o.Why = cluster.ChangeTerminating, kube.WhyTerminating
+				o.Change, o.Why = live.ChangeTerminating, kube.WhyTerminating
 			default:
-				o.Change = cluster.ChangeDeleted
+				o.Change = live.ChangeDeleted
 				k.note(ctx, Pruned, o.String())
 				delete(s.objects, o.String())
 			}
@@ -152,7 +153,7 @@ func (k kubeAPI) Prune(ctx context.Context, former, current [][]byte) (out []clu
 // ClientOverwrites gives each ConfigMap other data as soon as it is applied.
 const ClientOverwrites Fault = "another client overwrites ConfigMaps"
 
-func (s *kubeState) overwrite(applied []cluster.ObjectChange) {
+func (s *kubeState) overwrite(applied []live.ObjectChange) {
 	for _, o := range applied {
 		fields := s.objects[o.String()]
 		for path := range fields {

@@ -5,20 +5,21 @@ import (
 	"context"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // compare returns what an installation would do to a release, which is one of the objects.
-func (s *kubeState) compare(r cluster.Release) cluster.ObjectChange {
-	c := cluster.ReleaseChange(r.Name, r.Namespace, cluster.ChangeUnchanged)
+func (s *kubeState) compare(r cluster.Release) live.ObjectChange {
+	c := live.ReleaseChange(r.Name, r.Namespace, live.ChangeUnchanged)
 	if has := s.objects[c.String()]; has == nil {
-		c.Change = cluster.ChangeCreated
+		c.Change = live.ChangeCreated
 	} else if has["digest"] != r.Digest {
-		c.Change = cluster.ChangeChanged
+		c.Change = live.ChangeChanged
 	}
 	return c
 }
 
-func (k kubeAPI) CompareRelease(ctx context.Context, r cluster.Release) (out []cluster.ObjectChange, err error) {
+func (k kubeAPI) CompareRelease(ctx context.Context, r cluster.Release) (out []live.ObjectChange, err error) {
 	err = k.read(ctx, func(s *kubeState) error {
 		out = append(out, s.compare(r))
 		return nil
@@ -26,7 +27,7 @@ func (k kubeAPI) CompareRelease(ctx context.Context, r cluster.Release) (out []c
 	return out, err
 }
 
-func (k kubeAPI) InstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, _ func(string)) ([]cluster.ObjectChange, error) {
+func (k kubeAPI) InstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, _ func(string)) ([]live.ObjectChange, error) {
 	if o.DryRun || o.Prepare {
 		return k.CompareRelease(ctx, r)
 	}
@@ -36,9 +37,9 @@ func (k kubeAPI) InstallRelease(ctx context.Context, r cluster.Release, o cluste
 	})
 }
 
-func (k kubeAPI) UninstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, _ func(string)) (out []cluster.ObjectChange, err error) {
+func (k kubeAPI) UninstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, _ func(string)) (out []live.ObjectChange, err error) {
 	err = k.write(ctx, func(s *kubeState) error {
-		c := cluster.ReleaseChange(r.Name, r.Namespace, cluster.ChangeDeleted)
+		c := live.ReleaseChange(r.Name, r.Namespace, live.ChangeDeleted)
 		if s.objects[c.String()] != nil {
 			out = append(out, c)
 		}

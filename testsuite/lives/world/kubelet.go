@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -32,7 +33,7 @@ type kubeState struct {
 
 // nodeObject is a Node with its pods.
 type nodeObject struct {
-	cluster.KubeNode
+	live.KubeNode
 	// config is that of its static pods and of the labels that Talos has set, and started when these pods started.
 	config  *config
 	started time.Time
@@ -151,7 +152,7 @@ func (w *World) register(state *kubeState, m *machine) *nodeObject {
 	if m.boots == 1 && m.services == m.first {
 		w.notDown(m, "the API server of the cluster", state.newest, m.services.versions[upgradeplan.ComponentAPIServer])
 	}
-	n := &nodeObject{KubeNode: cluster.KubeNode{Name: m.Name, ProviderID: m.ProviderID, Taints: m.services.settings.Taints, Joining: true}}
+	n := &nodeObject{KubeNode: live.KubeNode{Name: m.Name, ProviderID: m.ProviderID, Taints: m.services.settings.Taints, Joining: true}}
 	for _, f := range flavors {
 		if f.Name == m.Flavor {
 			n.Capacity = cluster.NodeResources{MilliCPU: int64(f.VCPUs) * 1000, MemoryBytes: int64(f.MemoryMiB) << 20, StorageBytes: diskBytes, Pods: 110}

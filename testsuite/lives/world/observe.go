@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
@@ -100,10 +101,10 @@ func (w *World) Objects(name string) map[string]map[string]string {
 }
 
 // NodeObjects returns those of a cluster by name. It is empty without quorum.
-func (w *World) NodeObjects(name string) map[string]cluster.KubeNode {
+func (w *World) NodeObjects(name string) map[string]live.KubeNode {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	out := map[string]cluster.KubeNode{}
+	out := map[string]live.KubeNode{}
 	if e := w.led(name); e != nil {
 		for node, n := range e.state.nodes {
 			out[node] = n.KubeNode

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Times of a machine of a pool.
@@ -201,17 +201,17 @@ func (b *box) installed() bool {
 }
 
 // hardware is what the machine reports.
-func (b *box) hardware() cluster.Hardware {
-	h := cluster.Hardware{
+func (b *box) hardware() live.Hardware {
+	h := live.Hardware{
 		Version: b.system.version, Schematic: b.system.schematic, Platform: b.platform(), Arch: "amd64", UUID: b.UUID, CPUs: 4, MemoryMiB: 8 << 10,
-		Links: []cluster.Link{{Name: "eth0", MAC: b.MAC, Addresses: []netip.Prefix{netip.PrefixFrom(netip.MustParseAddr(b.address()), 24)}}},
+		Links: []live.Link{{Name: "eth0", MAC: b.MAC, Addresses: []netip.Prefix{netip.PrefixFrom(netip.MustParseAddr(b.address()), 24)}}},
 	}
 	turn := 0
 	if b.Shuffles {
 		turn = b.boots + b.configs
 	}
 	for i, d := range b.Disks {
-		disk := cluster.Disk{Device: fmt.Sprintf("/dev/sd%c", 'a'+(i+turn)%len(b.Disks)), Bytes: diskBytes, Serial: d.Serial, System: d.Data == talosData}
+		disk := live.Disk{Device: fmt.Sprintf("/dev/sd%c", 'a'+(i+turn)%len(b.Disks)), Bytes: diskBytes, Serial: d.Serial, System: d.Data == talosData}
 		if disk.System && time.Since(b.writing) < writeTime/2 { // the installer has not made the partitions yet
 			disk.System = false
 		} else if d.Data != "" {
@@ -219,6 +219,6 @@ func (b *box) hardware() cluster.Hardware {
 		}
 		h.Disks = append(h.Disks, disk)
 	}
-	slices.SortFunc(h.Disks, func(a, b cluster.Disk) int { return strings.Compare(a.Device, b.Device) })
+	slices.SortFunc(h.Disks, func(a, b live.Disk) int { return strings.Compare(a.Device, b.Device) })
 	return h
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -20,7 +21,7 @@ func (w *World) boxAt(address string) *box {
 	return firstOf(w.boxes, func(b *box) bool { return b.address() == address && !b.off })
 }
 
-func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address string) (out cluster.Hardware, err error) {
+func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address string) (out live.Hardware, err error) {
 	const op = "read the hardware"
 	var node string
 	var client trust
@@ -46,7 +47,7 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 		_ = sleep(ctx, dialTime) // the result is the same
 		return out, fault.New(fault.Unavailable, op, "%s does not answer", address)
 	case !bundle.Empty():
-		out, err = readNode(ctx, a, bundle, address, func(m *machine) cluster.Hardware {
+		out, err = readNode(ctx, a, bundle, address, func(m *machine) live.Hardware {
 			h := m.box.hardware()
 			h.Version, h.Schematic, h.BootID, h.Stage = m.system.version, m.system.schematic, m.bootID(), "running"
 			h.Volumes, h.Static = m.box.reportedVolumes(), talos.StaticAddressesOf(m.active.provider)
@@ -64,7 +65,7 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 }
 
 // inMaintenance is what a machine that waits for a config reports to a caller.
-func (b *box) inMaintenance(caller netip.Addr) cluster.Hardware {
+func (b *box) inMaintenance(caller netip.Addr) live.Hardware {
 	h := b.hardware()
 	h.Maintenance, h.Fingerprint, h.Stage = true, b.fingerprint(), "maintenance"
 	if v, _ := cluster.ParseVersion(h.Version); v.Minor >= 13 { // the maintenance mode of older versions lacks Netstat
@@ -79,7 +80,7 @@ func (b *box) answersFromISO() bool {
 }
 
 // onISO is what it reports then.
-func (b *box) onISO() cluster.Hardware {
+func (b *box) onISO() live.Hardware {
 	h := b.hardware()
 	h.BootID, h.Stage = b.node.bootID(), "installing"
 	return h

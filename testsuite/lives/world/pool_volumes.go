@@ -11,7 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Talos creates a volume once, on the first disk that its selector matches. Later it finds it by its label, whatever the config says of disk and
@@ -147,10 +147,10 @@ func (w *World) provision(b *box, c volumeConfig) *volume {
 }
 
 // reportedVolumes are those of the active config that exist.
-func (b *box) reportedVolumes() (out []cluster.Volume) {
+func (b *box) reportedVolumes() (out []live.Volume) {
 	for _, c := range b.node.active.volumes() {
 		if v := b.volume(c.id); v != nil {
-			out = append(out, cluster.Volume{
+			out = append(out, live.Volume{
 				ID: v.id, Partition: v.kind == block.VolumeTypePartition, Directory: v.kind == block.VolumeTypeDirectory,
 				Swap: v.filesystem == block.FilesystemTypeSwap, Locked: v.locked(), Open: b.isOpen(v),
 			})
@@ -160,14 +160,14 @@ func (b *box) reportedVolumes() (out []cluster.Volume) {
 }
 
 // failedVolumes are those of the active config that Talos has tried to open, in vain.
-func (b *box) failedVolumes() (out []cluster.FailedVolume) {
+func (b *box) failedVolumes() (out []live.FailedVolume) {
 	for _, c := range b.node.active.volumes() {
 		switch v := b.volume(c.id); {
 		case b.node.services != b.node.active:
 		case v == nil:
-			out = append(out, cluster.FailedVolume{ID: c.id, Error: "no disk suits it"})
+			out = append(out, live.FailedVolume{ID: c.id, Error: "no disk suits it"})
 		case !b.isOpen(v):
-			out = append(out, cluster.FailedVolume{ID: c.id, Error: "it has another key or format", Located: true, Undecrypted: len(c.keys) > 0})
+			out = append(out, live.FailedVolume{ID: c.id, Error: "it has another key or format", Located: true, Undecrypted: len(c.keys) > 0})
 		}
 	}
 	return out

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/worker/adapter"
 )
@@ -127,7 +128,7 @@ func (k kubeAPI) TokenKeys(ctx context.Context) (accepted []string, signing stri
 }
 
 // RestartClients restarts the next of the workloads of AddStorageDaemons, as the product's client does, whose own tests show that.
-func (k kubeAPI) RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier, _ ...cluster.WorkloadRef) (out []cluster.WorkloadRef, err error) {
+func (k kubeAPI) RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier, _ ...live.WorkloadRef) (out []live.WorkloadRef, err error) {
 	err = k.write(ctx, func(*kubeState) error {
 		if tier != cluster.TierOthers {
 			return nil
@@ -138,7 +139,7 @@ func (k kubeAPI) RestartClients(ctx context.Context, at time.Time, tier cluster.
 	return out, err
 }
 
-func (k kubeAPI) EvictOldPods(ctx context.Context, _ cluster.WorkloadRef, _ time.Time) (int, error) {
+func (k kubeAPI) EvictOldPods(ctx context.Context, _ live.WorkloadRef, _ time.Time) (int, error) {
 	return 0, k.Ready(ctx)
 }
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // daemonStart is how long a storage daemon takes to be ready again.
@@ -31,9 +31,9 @@ func (w *World) DaemonRestarts() int {
 	return w.daemons.restarts
 }
 
-func (d *storageDaemons) restart(at time.Time, blocked bool, note func(name string)) (out []cluster.WorkloadRef, err error) {
+func (d *storageDaemons) restart(at time.Time, blocked bool, note func(name string)) (out []live.WorkloadRef, err error) {
 	for i, stamp := range d.stamps {
-		w := cluster.WorkloadRef{Kind: "Deployment", Namespace: "ceph", Name: fmt.Sprint("osd-", i)}
+		w := live.WorkloadRef{Kind: "Deployment", Namespace: "ceph", Name: fmt.Sprint("osd-", i)}
 		if !stamp.Equal(at) {
 			if blocked || time.Since(d.last) < daemonStart {
 				return out, fault.New(fault.NotYet, "restart clients", "%s waits for PodDisruptionBudget ceph/osd", w)

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -95,17 +96,17 @@ func (machineAPI) Complete(context.Context, secrets.Value, string, func() (secre
 	return nil
 }
 
-func (a machineAPI) Probe(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeProbe, error) {
+func (a machineAPI) Probe(ctx context.Context, bundle secrets.Value, address string) (live.NodeProbe, error) {
 	f, err := a.Facts(ctx, bundle, address)
-	return cluster.NodeProbe{Version: f.Version, Stage: f.Stage, Ready: f.Ready, Unmet: f.Unmet}, err
+	return live.NodeProbe{Version: f.Version, Stage: f.Stage, Ready: f.Ready, Unmet: f.Unmet}, err
 }
 
 const diskBytes = 40 << 30
 
-func (a machineAPI) Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error) {
-	return readNode(ctx, a, bundle, address, func(m *machine) cluster.NodeFacts {
+func (a machineAPI) Facts(ctx context.Context, bundle secrets.Value, address string) (live.NodeFacts, error) {
+	return readNode(ctx, a, bundle, address, func(m *machine) live.NodeFacts {
 		c := m.active
-		f := cluster.NodeFacts{
+		f := live.NodeFacts{
 			Version: m.system.version, Schematic: m.system.schematic, BootID: m.bootID(), Stage: "running", FreeBytes: diskBytes / 2,
 			Kubelet: c.images.Kubelet, APIServer: c.images.APIServer, ControllerManager: c.images.ControllerManager, Scheduler: c.images.Scheduler,
 			Hostname: m.Name, ConfigSHA256: c.digest, Taints: c.registersWith,
@@ -138,9 +139,9 @@ func (a machineAPI) Encryption(ctx context.Context, bundle secrets.Value, addres
 	return readNode(ctx, a, bundle, address, func(m *machine) map[string]bool { return maps.Clone(m.first.encrypts) })
 }
 
-func (a machineAPI) Boot(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeBoot, error) {
-	return readNode(ctx, a, bundle, address, func(m *machine) cluster.NodeBoot {
-		return cluster.NodeBoot{ID: m.bootID(), Since: m.since, StaticPods: m.active.staticPods(), Elections: m.active.elections}
+func (a machineAPI) Boot(ctx context.Context, bundle secrets.Value, address string) (live.NodeBoot, error) {
+	return readNode(ctx, a, bundle, address, func(m *machine) live.NodeBoot {
+		return live.NodeBoot{ID: m.bootID(), Since: m.since, StaticPods: m.active.staticPods(), Elections: m.active.elections}
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -18,7 +18,7 @@ const (
 	installTime = 12 * time.Second
 )
 
-func (a machineAPI) Pull(ctx context.Context, bundle secrets.Value, address, image string, _ cluster.ImageSpace, _ func(string)) error {
+func (a machineAPI) Pull(ctx context.Context, bundle secrets.Value, address, image string, _ live.ImageSpace, _ func(string)) error {
 	has, err := readNode(ctx, a, bundle, address, func(m *machine) bool { return m.pulled[image] })
 	if has || err != nil {
 		return err
@@ -35,7 +35,7 @@ func (a machineAPI) Pull(ctx context.Context, bundle secrets.Value, address, ima
 // Install continues when its caller is gone.
 func (a machineAPI) Install(
 	ctx context.Context, bundle secrets.Value, address, image, bootID string, _ func(string),
-) (out cluster.Installation, err error) {
+) (out live.Installation, err error) {
 	const op = "install"
 	to, done := systemOf(image), false
 	err = a.write(ctx, bundle, address, func(m *machine) error {
@@ -45,7 +45,7 @@ func (a machineAPI) Install(
 		case m.installing:
 			return fault.New(fault.Conflict, op, "an installer runs")
 		case m.switches && m.other.version != m.system.version:
-			out = cluster.Installation{Earlier: true, Version: m.other.version}
+			out = live.Installation{Earlier: true, Version: m.other.version}
 		case m.switches || bootID != "" && bootID != m.bootID():
 			out.Earlier = true
 		case !m.pulled[image]:
@@ -89,7 +89,7 @@ func (a machineAPI) UpgradeWhole(ctx context.Context, bundle secrets.Value, addr
 	})
 }
 
-func (a machineAPI) Reboot(ctx context.Context, bundle secrets.Value, address string, _ cluster.RebootMode) error {
+func (a machineAPI) Reboot(ctx context.Context, bundle secrets.Value, address string, _ live.RebootMode) error {
 	return a.write(ctx, bundle, address, func(m *machine) error {
 		a.w.stops(ctx, Rebooted, m)
 		a.w.restart(m)

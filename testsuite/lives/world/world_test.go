@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -98,7 +99,7 @@ func (f *fixture) create(name string) error {
 }
 
 func (f *fixture) reboot(name string) error {
-	return f.Talos().Reboot(f.t.Context(), f.bundle, f.addresses[name], cluster.RebootDefault)
+	return f.Talos().Reboot(f.t.Context(), f.bundle, f.addresses[name], live.RebootDefault)
 }
 
 func (f *fixture) ready() (names []string) {
@@ -135,7 +136,7 @@ func TestBrokenPromisesAreNoted(t *testing.T) {
 		{"a drained worker reboots", "", func(f *fixture) {
 			api := must(f.Kube().Open(f.t.Context(), f.rec, f.bundle, ""))
 			f.ok(api.HoldNode(f.t.Context(), "w0", "test", true))
-			must(api.DrainRound(f.t.Context(), cluster.Drain{Node: cluster.NodeID{Name: "w0"}}))
+			must(api.DrainRound(f.t.Context(), live.Drain{Node: live.NodeID{Name: "w0"}}))
 			f.ok(f.reboot("w0"))
 		}},
 		{"a worker reboots with its pod", "budget", func(f *fixture) { f.ok(f.reboot("w0")) }},
@@ -147,7 +148,7 @@ func TestBrokenPromisesAreNoted(t *testing.T) {
 		}},
 		{"an older Talos is installed", "Talos goes down", func(f *fixture) {
 			const image = "factory.invalid/installer/abc:v1.13.4"
-			f.ok(f.Talos().Pull(f.t.Context(), f.bundle, f.addresses["w0"], image, cluster.SystemImage, nil))
+			f.ok(f.Talos().Pull(f.t.Context(), f.bundle, f.addresses["w0"], image, live.SystemImage, nil))
 			must(f.Talos().Install(f.t.Context(), f.bundle, f.addresses["w0"], image, "", nil))
 		}},
 		{"an older kubelet is applied", "kubelet goes down", func(f *fixture) {

@@ -29,6 +29,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/worker/adapter"
@@ -334,10 +335,10 @@ func (noKube) OpenKubeconfig(context.Context, secrets.Value) (activities.KubeAPI
 	return noKube{}, nil
 }
 
-func (noKube) Nodes(context.Context) ([]cluster.KubeNode, error) { return nil, nil }
+func (noKube) Nodes(context.Context) ([]live.KubeNode, error) { return nil, nil }
 
-func (noKube) GetNode(_ context.Context, name string) (cluster.KubeNode, error) {
-	return cluster.KubeNode{Name: name, Ready: true}, nil
+func (noKube) GetNode(_ context.Context, name string) (live.KubeNode, error) {
+	return live.KubeNode{Name: name, Ready: true}, nil
 }
 
 // WaitVoters returns when exactly these machines vote in etcd: the one at the environment's address, and the peers.

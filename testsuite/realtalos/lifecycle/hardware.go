@@ -13,7 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -44,7 +44,7 @@ func (c *Cluster) checkHardware(env Environment) error {
 	}
 	mac, diskBytes := env.Hardware()
 	link, _, _ := h.LinkIn(netip.MustParsePrefix("10.0.2.0/24"))
-	writable := slices.DeleteFunc(slices.Clone(h.Disks), func(d cluster.Disk) bool { return d.ReadOnly })
+	writable := slices.DeleteFunc(slices.Clone(h.Disks), func(d live.Disk) bool { return d.ReadOnly })
 	fingerprint, err := c.fingerprint()
 	switch {
 	case err != nil:
@@ -79,9 +79,9 @@ func (c *Cluster) checkReport(bundle secrets.Value, diskBytes uint64) error {
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(r.Services, func(s cluster.TalosService) bool { return s.ID == "apid" && s.State == "Running" && !s.Since.IsZero() }) ||
-		!slices.ContainsFunc(r.Disks, func(d cluster.NodeDisk) bool { return uint64(d.Bytes) == diskBytes }) ||
-		!slices.ContainsFunc(r.Mounts, func(m cluster.NodeMount) bool { return m.Path == "/var" && m.FreeBytes > 0 }) {
+	if !slices.ContainsFunc(r.Services, func(s live.TalosService) bool { return s.ID == "apid" && s.State == "Running" && !s.Since.IsZero() }) ||
+		!slices.ContainsFunc(r.Disks, func(d live.NodeDisk) bool { return uint64(d.Bytes) == diskBytes }) ||
+		!slices.ContainsFunc(r.Mounts, func(m live.NodeMount) bool { return m.Path == "/var" && m.FreeBytes > 0 }) {
 		return fmt.Errorf("the report is %+v", r)
 	}
 	var log strings.Builder

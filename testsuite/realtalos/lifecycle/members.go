@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -95,7 +95,7 @@ func (p *planes) booted(at wire.UpgradeTarget, before, version string) upgradepl
 func (p *planes) upgrade(at wire.UpgradeTarget, version string, interrupted bool) {
 	p.t.Helper()
 	work, boot := p.workOn(at), p.booted(at, "", "").BootID
-	do(p.Cluster, none(p.talos.PullImage), talosact.PullImageInput{NodeWorkInput: work, Image: installerOf(version), Space: cluster.SystemImage})
+	do(p.Cluster, none(p.talos.PullImage), talosact.PullImageInput{NodeWorkInput: work, Image: installerOf(version), Space: live.SystemImage})
 	p.relieve(at)
 	install := talosact.InstallInput{NodeWorkInput: work, Image: installerOf(version), BootID: boot}
 	if interrupted {
@@ -113,7 +113,7 @@ func (p *planes) upgrade(at wire.UpgradeTarget, version string, interrupted bool
 }
 
 // installAndDie is InstallTalos on a worker that is killed at the installer's first line. The node sees its connection end.
-func (p *planes) installAndDie(ctx context.Context, in talosact.InstallInput) (cluster.Installation, error) {
+func (p *planes) installAndDie(ctx context.Context, in talosact.InstallInput) (live.Installation, error) {
 	ctx, die := context.WithCancel(ctx)
 	defer die()
 	worker := *p.talos
@@ -126,7 +126,7 @@ type dying struct {
 	die func()
 }
 
-func (m dying) Install(ctx context.Context, bundle secrets.Value, address, image, bootID string, _ func(string)) (cluster.Installation, error) {
+func (m dying) Install(ctx context.Context, bundle secrets.Value, address, image, bootID string, _ func(string)) (live.Installation, error) {
 	return m.Machines.Install(ctx, bundle, address, image, bootID, func(string) { m.die() })
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -156,7 +157,7 @@ func (c *Cluster) reboot() {
 	if before.BootID == "" || before.ConfigSHA256 != before.WantSHA256 {
 		c.t.Fatalf("before the reboot it is %+v", before)
 	}
-	do(c, none(c.talos.RebootNode), talosact.RebootInput{NodeWorkInput: c.work("c1"), BootID: before.BootID, Mode: cluster.RebootPowerCycle})
+	do(c, none(c.talos.RebootNode), talosact.RebootInput{NodeWorkInput: c.work("c1"), BootID: before.BootID, Mode: live.RebootPowerCycle})
 	var after upgradeplan.UpgradeNode
 	for begun := c.env.Elapsed(); after.BootID == "" || after.BootID == before.BootID; after = read() {
 		if c.env.Elapsed()-begun > c.env.StepTimeout() {

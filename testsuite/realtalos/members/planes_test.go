@@ -26,6 +26,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -84,9 +85,9 @@ type machines struct {
 	planes *planes
 }
 
-func (m machines) Facts(_ context.Context, _ secrets.Value, address string) (cluster.NodeFacts, error) {
+func (m machines) Facts(_ context.Context, _ secrets.Value, address string) (live.NodeFacts, error) {
 	i := slices.IndexFunc(m.planes.apis, func(a *machineAPI) bool { return a.address == address })
-	return cluster.NodeFacts{Hostname: name(i), Version: talosOf[int(m.planes.minors[i].Load())], Stage: "running", Ready: true}, nil
+	return live.NodeFacts{Hostname: name(i), Version: talosOf[int(m.planes.minors[i].Load())], Stage: "running", Ready: true}, nil
 }
 
 func (p *planes) address(node int) string { return p.apis[node].address }

@@ -6,7 +6,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/gendata"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -14,12 +14,12 @@ import (
 // render once it runs a version of Talos. The defaults of a release are known of
 // the one that machinery belongs to and of no other: patch releases change them.
 // Error: Internal, without content, when the config cannot be read.
-func PredictBootstrapImages(machineConfig secrets.Value, version string) (cluster.BootstrapImages, error) {
+func PredictBootstrapImages(machineConfig secrets.Value, version string) (live.BootstrapImages, error) {
 	cfg, err := ReadConfig(machineConfig.Reveal())
 	if err != nil {
-		return cluster.BootstrapImages{}, err
+		return live.BootstrapImages{}, err
 	}
-	out := cluster.BootstrapImages{Proxy: ImagesOf(cfg).Proxy}
+	out := live.BootstrapImages{Proxy: ImagesOf(cfg).Proxy}
 	const coreDNS = constants.CoreDNSImage + ":" + constants.DefaultCoreDNSVersion
 	known := strings.TrimSpace(gendata.VersionTag) == version
 	if c := cfg.K8sCoreDNSConfig(); c != nil && c.Enabled() && (known || c.Image() != coreDNS) {

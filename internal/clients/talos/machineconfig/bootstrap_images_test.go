@@ -7,6 +7,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/gendata"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -17,18 +18,18 @@ func TestPredictBootstrapImages(t *testing.T) {
 		t.Run(v.contract, func(t *testing.T) {
 			for _, tc := range []struct {
 				name, version, patch string
-				want                 cluster.BootstrapImages
+				want                 live.BootstrapImages
 			}{
 				{
 					"the release of machinery", gendata.VersionTag, "",
-					cluster.BootstrapImages{
+					live.BootstrapImages{
 						CoreDNS: constants.CoreDNSImage + ":" + constants.DefaultCoreDNSVersion,
 						Flannel: "ghcr.io/siderolabs/flannel:" + constants.FlannelVersion,
 						Etcd:    constants.EtcdImage + ":" + constants.DefaultEtcdVersion,
 					},
 				},
-				{"another patch release", "v1.14.99", "", cluster.BootstrapImages{}},
-				{"a pinned CoreDNS", "v1.14.99", "coredns:mine", cluster.BootstrapImages{CoreDNS: "registry:5000/coredns:mine"}},
+				{"another patch release", "v1.14.99", "", live.BootstrapImages{}},
+				{"a pinned CoreDNS", "v1.14.99", "coredns:mine", live.BootstrapImages{CoreDNS: "registry:5000/coredns:mine"}},
 			} {
 				req := testRequest(t, v, cluster.RoleControlPlane)
 				base, err := RenderBase(req)

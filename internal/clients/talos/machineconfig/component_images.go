@@ -12,13 +12,14 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // component is one image that a machine config names.
 type component struct {
 	name    string
-	image   func(cluster.Images) string
+	image   func(live.Images) string
 	version func(cluster.Components) string
 	// kind is the document of contracts since v1.14, section and key the place in
 	// the single document of earlier ones.
@@ -28,31 +29,31 @@ type component struct {
 var components = []component{
 	{
 		"kube-apiserver",
-		func(i cluster.Images) string { return i.APIServer },
+		func(i live.Images) string { return i.APIServer },
 		func(c cluster.Components) string { return c.APIServer },
 		k8s.KubeAPIServerConfig, "cluster", "apiServer",
 	},
 	{
 		"kube-controller-manager",
-		func(i cluster.Images) string { return i.ControllerManager },
+		func(i live.Images) string { return i.ControllerManager },
 		func(c cluster.Components) string { return c.ControllerManager },
 		k8s.KubeControllerManagerConfig, "cluster", "controllerManager",
 	},
 	{
 		"kube-scheduler",
-		func(i cluster.Images) string { return i.Scheduler },
+		func(i live.Images) string { return i.Scheduler },
 		func(c cluster.Components) string { return c.Scheduler },
 		k8s.KubeSchedulerConfig, "cluster", "scheduler",
 	},
 	{
 		"kube-proxy",
-		func(i cluster.Images) string { return i.Proxy },
+		func(i live.Images) string { return i.Proxy },
 		func(c cluster.Components) string { return c.Proxy },
 		k8s.KubeProxyConfig, "cluster", "proxy",
 	},
 	{
 		"kubelet",
-		func(i cluster.Images) string { return i.Kubelet },
+		func(i live.Images) string { return i.Kubelet },
 		func(c cluster.Components) string { return c.Kubelet },
 		k8s.KubeletConfig, "machine", "kubelet",
 	},
@@ -85,7 +86,7 @@ func Rebase(req RenderRequest) (secrets.Value, error) {
 	if err != nil || !changed {
 		return req.Base, err
 	}
-	if message := validate(cfg); message != "" {
+	if message := validateConfig(cfg); message != "" {
 		return secrets.Value{}, fault.New(fault.Invalid, op, "%s", message)
 	}
 	raw, err := Encode(cfg)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -25,7 +26,7 @@ func upgraded(t *testing.T, v struct{ contract, talos, kubernetes string }, role
 	return req, v.kubernetes, "v1.37.2"
 }
 
-func mustImages(t *testing.T, config secrets.Value) cluster.Images {
+func mustImages(t *testing.T, config secrets.Value) live.Images {
 	t.Helper()
 	i, err := ReadImages(config)
 	if err != nil {
@@ -35,8 +36,8 @@ func mustImages(t *testing.T, config secrets.Value) cluster.Images {
 }
 
 func TestComponents(t *testing.T) {
-	images := func(v string) cluster.Images {
-		return cluster.Images{
+	images := func(v string) live.Images {
+		return live.Images{
 			Kubelet: "ghcr.io/siderolabs/kubelet:" + v, APIServer: "registry.k8s.io/kube-apiserver:" + v,
 			ControllerManager: "registry.k8s.io/kube-controller-manager:" + v, Scheduler: "registry.k8s.io/kube-scheduler:" + v,
 			Proxy: "registry.k8s.io/kube-proxy:" + v,
@@ -48,7 +49,7 @@ func TestComponents(t *testing.T) {
 				req, from, to := upgraded(t, v, role)
 				old, next := images(from), images(to)
 				if role == cluster.RoleWorker {
-					old, next = cluster.Images{Kubelet: old.Kubelet}, cluster.Images{Kubelet: next.Kubelet}
+					old, next = live.Images{Kubelet: old.Kubelet}, live.Images{Kubelet: next.Kubelet}
 				}
 				plain := mustRender(t, req)
 				if diff := cmp.Diff(old, mustImages(t, plain.UserData)); diff != "" {
@@ -56,16 +57,16 @@ func TestComponents(t *testing.T) {
 				}
 				for name, step := range map[string]struct {
 					set    cluster.Components
-					expect func(*cluster.Images)
+					expect func(*live.Images)
 				}{
-					"kube-apiserver": {cluster.Components{APIServer: to}, func(i *cluster.Images) { i.APIServer = next.APIServer }},
+					"kube-apiserver": {cluster.Components{APIServer: to}, func(i *live.Images) { i.APIServer = next.APIServer }},
 					"kube-controller-manager": {
 						cluster.Components{ControllerManager: to},
-						func(i *cluster.Images) { i.ControllerManager = next.ControllerManager },
+						func(i *live.Images) { i.ControllerManager = next.ControllerManager },
 					},
-					"kube-scheduler": {cluster.Components{Scheduler: to}, func(i *cluster.Images) { i.Scheduler = next.Scheduler }},
-					"kube-proxy":     {cluster.Components{Proxy: to}, func(i *cluster.Images) { i.Proxy = next.Proxy }},
-					"kubelet":        {cluster.Components{Kubelet: to}, func(i *cluster.Images) { i.Kubelet = next.Kubelet }},
+					"kube-scheduler": {cluster.Components{Scheduler: to}, func(i *live.Images) { i.Scheduler = next.Scheduler }},
+					"kube-proxy":     {cluster.Components{Proxy: to}, func(i *live.Images) { i.Proxy = next.Proxy }},
+					"kubelet":        {cluster.Components{Kubelet: to}, func(i *live.Images) { i.Kubelet = next.Kubelet }},
 				} {
 					req.Components = step.set
 					want := old

@@ -12,8 +12,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -86,17 +86,17 @@ func NameOf(doc config.Document) string {
 
 // ReadImages returns the images of a machine config, plain or compressed. Error:
 // Internal, without content, when it cannot be read.
-func ReadImages(config secrets.Value) (cluster.Images, error) {
+func ReadImages(config secrets.Value) (live.Images, error) {
 	cfg, err := ReadConfig(config.Reveal())
 	if err != nil {
-		return cluster.Images{}, err
+		return live.Images{}, err
 	}
 	return ImagesOf(cfg), nil
 }
 
 // ImagesOf returns the images that a config names.
-func ImagesOf(cfg coreconfig.Provider) cluster.Images {
-	var out cluster.Images
+func ImagesOf(cfg coreconfig.Provider) live.Images {
+	var out live.Images
 	if c := cfg.K8sKubeletConfig(); c != nil {
 		out.Kubelet = c.Image()
 	}

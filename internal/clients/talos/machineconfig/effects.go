@@ -6,11 +6,12 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // PathRule says what a change of a path of a machine config needs.
 type PathRule struct {
-	Effect cluster.ConfigEffect
+	Effect live.ConfigEffect
 	// Why is the reason for a refusal. Without one, a path that needs a new machine gets one; see WithMachineSettings.
 	Why string
 	// Existing means that the rule is for changes within a document. A whole document comes and goes at once.
@@ -23,7 +24,7 @@ type PathRule struct {
 	Restorable bool
 	// Unless is a condition under which the change has the effect Otherwise, or takes effect at once if that is empty.
 	Unless    Condition
-	Otherwise cluster.ConfigEffect
+	Otherwise live.ConfigEffect
 	// Instead is the advice of a refusal, where the usual one would not help.
 	Instead string
 
@@ -60,7 +61,7 @@ const trusted = "nodes and clients trust the current value; ichor rotate replace
 // Running pods keep the resolv.conf, the CPUs and the ConfigMaps with which they started, and Talos never unloads a kernel module.
 // With registerWithFQDN a node may register under another name. Flags that Talos keeps for itself never take effect, so that none is fixed.
 var pathRules = []PathRule{
-	{Effect: cluster.ConfigAtOnce, paths: `debug
+	{Effect: live.ConfigAtOnce, paths: `debug
 		machine.acceptedCAs machine.certSANs machine.controlPlane machine.install machine.kernel machine.kubelet machine.logging
 		machine.network machine.nodeAnnotations machine.nodeLabels machine.nodeTaints machine.pods machine.registries
 		machine.seccompProfiles machine.sysctls machine.sysfs machine.time machine.features.hostDNS machine.features.imageCache
@@ -87,83 +88,83 @@ var pathRules = []PathRule{
 		KubeNodeConfig KubeProxyConfig KubeSchedulerConfig KubeServiceAccountConfig.accepted KubeStaticPodConfig
 		KubeTalosAPIAccessConfig KubeletConfig`},
 
-	{Effect: cluster.ConfigReboot, paths: `cluster.etcd machine.baseRuntimeSpecOverrides machine.env machine.features
+	{Effect: live.ConfigReboot, paths: `cluster.etcd machine.baseRuntimeSpecOverrides machine.env machine.features
 		machine.files machine.kernel.modules.parameters machine.registries.config machine.udev EnvironmentConfig
 		KernelModuleConfig.parameters RegistryAuthConfig SecurityProfileConfig TrustedRootsConfig VolumeConfig
 		VolumeConfig.encryption.allowDiscards VolumeConfig.encryption.options
 		machine.systemDiskEncryption.ephemeral.options machine.systemDiskEncryption.state.options`},
-	{Effect: cluster.ConfigReboot, paths: `machine.features.hostDNS.enabled machine.features.hostDNS.forwardKubeDNSToHost
+	{Effect: live.ConfigReboot, paths: `machine.features.hostDNS.enabled machine.features.hostDNS.forwardKubeDNSToHost
 		ResolverConfig.hostDNS.enabled ResolverConfig.hostDNS.forwardKubeDNSToHost
 		machine.kubelet.extraArgs.cpu-manager-policy machine.kubelet.extraConfig.cpuManagerPolicy
 		KubeletConfig.extraArgs.cpu-manager-policy KubeletConfig.config.cpuManagerPolicy`},
-	{Effect: cluster.ConfigReboot, Unless: HostForwardsDNS, paths: `machine.network.nameservers ResolverConfig.nameservers`},
-	{Effect: cluster.ConfigReboot, Unless: OnlyAdds, paths: `machine.kernel.modules KernelModuleConfig`},
-	{Effect: cluster.ConfigAtOnce, since: "v1.14", paths: `machine.baseRuntimeSpecOverrides machine.udev`},
-	{Effect: cluster.ConfigReboot, Existing: true, paths: `ExistingVolumeConfig ExternalVolumeConfig LVMLogicalVolumeConfig LVMVolumeGroupConfig
+	{Effect: live.ConfigReboot, Unless: HostForwardsDNS, paths: `machine.network.nameservers ResolverConfig.nameservers`},
+	{Effect: live.ConfigReboot, Unless: OnlyAdds, paths: `machine.kernel.modules KernelModuleConfig`},
+	{Effect: live.ConfigAtOnce, since: "v1.14", paths: `machine.baseRuntimeSpecOverrides machine.udev`},
+	{Effect: live.ConfigReboot, Existing: true, paths: `ExistingVolumeConfig ExternalVolumeConfig LVMLogicalVolumeConfig LVMVolumeGroupConfig
 		RAIDArrayConfig RawVolumeConfig SwapVolumeConfig UserVolumeConfig
 		UserVolumeConfig.encryption.allowDiscards UserVolumeConfig.encryption.options UserVolumeConfig.filesystem.projectQuotaSupport
 		UserVolumeConfig.provisioning.grow`},
-	{Effect: cluster.ConfigReboot, KeepOne: true, paths: `VolumeConfig.encryption.keys
+	{Effect: live.ConfigReboot, KeepOne: true, paths: `VolumeConfig.encryption.keys
 		machine.systemDiskEncryption.ephemeral.keys machine.systemDiskEncryption.state.keys`},
-	{Effect: cluster.ConfigReboot, KeepOne: true, Existing: true, paths: `RawVolumeConfig.encryption.keys
+	{Effect: live.ConfigReboot, KeepOne: true, Existing: true, paths: `RawVolumeConfig.encryption.keys
 		SwapVolumeConfig.encryption.keys UserVolumeConfig.encryption.keys`},
 
-	{Effect: cluster.ConfigNewMachine, paths: `machine.systemDiskEncryption VolumeConfig.encryption`},
-	{Effect: cluster.ConfigNewMachine, Existing: true, paths: `RawVolumeConfig.encryption SwapVolumeConfig.encryption
+	{Effect: live.ConfigNewMachine, paths: `machine.systemDiskEncryption VolumeConfig.encryption`},
+	{Effect: live.ConfigNewMachine, Existing: true, paths: `RawVolumeConfig.encryption SwapVolumeConfig.encryption
 		UserVolumeConfig.encryption`},
-	{Effect: cluster.ConfigNewMachine, paths: `VolumeConfig.filesystem VolumeConfig.provisioning`},
-	{Effect: cluster.ConfigNewMachine, Existing: true, paths: `RAIDArrayConfig.level RAIDArrayConfig.metadata RawVolumeConfig.provisioning
+	{Effect: live.ConfigNewMachine, paths: `VolumeConfig.filesystem VolumeConfig.provisioning`},
+	{Effect: live.ConfigNewMachine, Existing: true, paths: `RAIDArrayConfig.level RAIDArrayConfig.metadata RawVolumeConfig.provisioning
 		SwapVolumeConfig.provisioning UserVolumeConfig.filesystem UserVolumeConfig.provisioning UserVolumeConfig.volumeType
 		LVMLogicalVolumeConfig.type LVMLogicalVolumeConfig.mirrors LVMLogicalVolumeConfig.stripes`},
-	{Effect: cluster.ConfigNewMachine, Unless: AddsOrRemoves, Otherwise: cluster.ConfigReboot, paths: `machine.disks`},
+	{Effect: live.ConfigNewMachine, Unless: AddsOrRemoves, Otherwise: live.ConfigReboot, paths: `machine.disks`},
 	{
-		Effect: cluster.ConfigNewMachine, Why: "the kubelet does not start with another policy than it has saved on its disk",
+		Effect: live.ConfigNewMachine, Why: "the kubelet does not start with another policy than it has saved on its disk",
 		Instead: "revert it, and add a node group with that patch",
 		paths: `machine.kubelet.extraArgs.memory-manager-policy machine.kubelet.extraConfig.memoryManagerPolicy
 		KubeletConfig.extraArgs.memory-manager-policy KubeletConfig.config.memoryManagerPolicy`,
 	},
 	{
-		Effect: cluster.ConfigNewMachine, Removable: true, Why: "machines boot an image that is installed already",
+		Effect: live.ConfigNewMachine, Removable: true, Why: "machines boot an image that is installed already",
 		Instead: "remove it, and put kernel arguments and extensions into spec.talos.schematic",
 		paths: `machine.install.disk machine.install.diskSelector machine.install.extensions machine.install.extraKernelArgs
 		UnattendedInstallConfig.provisioning`,
 	},
-	{Effect: cluster.ConfigNewMachine, paths: `machine.kubelet.registerWithFQDN
+	{Effect: live.ConfigNewMachine, paths: `machine.kubelet.registerWithFQDN
 		KubeNodeConfig.registerWithFQDN`},
 
-	{Effect: cluster.ConfigFixed, Why: "Kubernetes could no longer read its Secrets", paths: `cluster.aescbcEncryptionSecret
+	{Effect: live.ConfigFixed, Why: "Kubernetes could no longer read its Secrets", paths: `cluster.aescbcEncryptionSecret
 		cluster.secretboxEncryptionSecret KubeEtcdEncryptionConfig`},
-	{Effect: cluster.ConfigFixed, Why: trusted, paths: `
+	{Effect: live.ConfigFixed, Why: trusted, paths: `
 		machine.ca machine.token cluster.aggregatorCA cluster.ca cluster.serviceAccount cluster.token
 		KubeAPIServerCAConfig KubeAggregatorCAConfig KubeServiceAccountConfig`},
-	{Effect: cluster.ConfigFixed, Why: trusted, Restorable: true, paths: `cluster.etcd.ca`},
+	{Effect: live.ConfigFixed, Why: trusted, Restorable: true, paths: `cluster.etcd.ca`},
 	{
-		Effect: cluster.ConfigFixed, Unless: TokensStayValid, Why: "the API server would reject the tokens of running pods",
+		Effect: live.ConfigFixed, Unless: TokensStayValid, Why: "the API server would reject the tokens of running pods",
 		paths: `KubeServiceAccountConfig.issuer.issuerURL KubeServiceAccountConfig.accepted.audiences
 		cluster.apiServer.extraArgs.service-account-issuer cluster.apiServer.extraArgs.api-audiences
 		KubeAPIServerConfig.extraArgs.service-account-issuer KubeAPIServerConfig.extraArgs.api-audiences`,
 	},
 	{
-		Effect: cluster.ConfigFixed, Unless: KubePrismStays, Why: "kube-proxy and the CNI reach the Kubernetes API on that port",
+		Effect: live.ConfigFixed, Unless: KubePrismStays, Why: "kube-proxy and the CNI reach the Kubernetes API on that port",
 		paths: `machine.features.kubePrism KubePrismConfig`,
 	},
 	{
-		Effect: cluster.ConfigFixed, Existing: true, Why: "running Flannel pods keep the current backend, and could not reach new ones",
+		Effect: live.ConfigFixed, Existing: true, Why: "running Flannel pods keep the current backend, and could not reach new ones",
 		paths: `KubeFlannelCNIConfig.backendType KubeFlannelCNIConfig.backendPort`,
 	},
-	{Effect: cluster.ConfigFixed, Why: "nodes find each other by it", paths: `cluster.id cluster.secret DiscoveryIdentityConfig`},
-	{Effect: cluster.ConfigFixed, Why: "pods and services have addresses that follow from it", paths: `cluster.network.podSubnets
+	{Effect: live.ConfigFixed, Why: "nodes find each other by it", paths: `cluster.id cluster.secret DiscoveryIdentityConfig`},
+	{Effect: live.ConfigFixed, Why: "pods and services have addresses that follow from it", paths: `cluster.network.podSubnets
 		cluster.network.serviceSubnets cluster.apiServer.extraArgs.service-cluster-ip-range cluster.controllerManager.extraArgs.cluster-cidr
 		cluster.controllerManager.extraArgs.service-cluster-ip-range KubeNetworkConfig KubeAPIServerConfig.extraArgs.service-cluster-ip-range
 		KubeControllerManagerConfig.extraArgs.cluster-cidr KubeControllerManagerConfig.extraArgs.service-cluster-ip-range`},
-	{Effect: cluster.ConfigFixed, Why: "it is part of certificates and of the names of all services", paths: `cluster.network.dnsDomain
+	{Effect: live.ConfigFixed, Why: "it is part of certificates and of the names of all services", paths: `cluster.network.dnsDomain
 		machine.kubelet.extraConfig.clusterDomain KubeNetworkConfig.dnsDomain KubeletConfig.config.clusterDomain
 		machine.kubelet.extraArgs.cluster-domain KubeletConfig.extraArgs.cluster-domain`},
-	{Effect: cluster.ConfigFixed, Why: "certificates, tokens and every kubeconfig depend on the endpoint", paths: `cluster.controlPlane
+	{Effect: live.ConfigFixed, Why: "certificates, tokens and every kubeconfig depend on the endpoint", paths: `cluster.controlPlane
 		KubeAPIServerConfig.apiPort KubeClusterConfig`},
-	{Effect: cluster.ConfigFixed, Why: "Kubernetes would not find its objects", paths: `cluster.apiServer.extraArgs.etcd-prefix
+	{Effect: live.ConfigFixed, Why: "Kubernetes would not find its objects", paths: `cluster.apiServer.extraArgs.etcd-prefix
 		KubeAPIServerConfig.extraArgs.etcd-prefix`},
-	{Effect: cluster.ConfigFixed, Why: "a node keeps its role", paths: `machine.type`},
+	{Effect: live.ConfigFixed, Why: "a node keeps its role", paths: `machine.type`},
 }
 
 // besideAPI are the paths whose change restarts neither etcd nor the API server: machined passes them only to its controllers for
@@ -181,13 +182,13 @@ func KeepsAPI(path string) bool {
 // elementName is the name of a document or of an element of a list in a path.
 var elementName = regexp.MustCompile(`\[[^\]]*\]`)
 
-// RuleOf returns the rule for a path of a machine config, as cluster.ConfigChange has it, on a version of Talos. A path that is
+// RuleOf returns the rule for a path of a machine config, as live.ConfigChange has it, on a version of Talos. A path that is
 // not known needs a reboot.
 func RuleOf(path, talosVersion string) PathRule {
 	path = elementName.ReplaceAllString(path, "") + "."
 	path = strings.ReplaceAll(path, "_", "-")     // Kubernetes takes both in the name of a flag
 	runs, _ := cluster.ParseVersion(talosVersion) // if it is not known, only the rules for all versions hold
-	best, longest := PathRule{Effect: cluster.ConfigReboot}, 0
+	best, longest := PathRule{Effect: live.ConfigReboot}, 0
 	for _, r := range pathRules {
 		if since, ok := cluster.ParseVersion(r.since); ok && runs.Minor < since.Minor {
 			continue

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -80,15 +81,15 @@ func (k Kine) version(sealedURL string) string {
 }
 
 // KinePod returns the name and the annotations of the mirror pod of a control plane's kine. Errors: NotFound for a config without kine.
-func KinePod(config secrets.Value) (cluster.SystemPod, error) {
+func KinePod(config secrets.Value) (live.SystemPod, error) {
 	cfg, err := ReadConfig(config.Reveal())
 	if err != nil {
-		return cluster.SystemPod{}, err
+		return live.SystemPod{}, err
 	}
 	pods := kinePods(cfg)
 	if len(pods) == 0 {
-		return cluster.SystemPod{}, fault.New(fault.NotFound, "read the datastore of a machine config", "it has no pod %s", kinePod)
+		return live.SystemPod{}, fault.New(fault.NotFound, "read the datastore of a machine config", "it has no pod %s", kinePod)
 	}
 	version, _ := at(pods[0], "metadata", "annotations", kineVersion).(string)
-	return cluster.SystemPod{Of: kinePod, Static: true, Annotations: map[string]string{kineVersion: version}}, nil
+	return live.SystemPod{Of: kinePod, Static: true, Annotations: map[string]string{kineVersion: version}}, nil
 }

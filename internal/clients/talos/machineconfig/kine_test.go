@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -185,7 +186,7 @@ func TestPatchesCannotChangeKine(t *testing.T) {
 func wantPatchOfKine(t *testing.T, req RenderRequest, patch, refused string) {
 	const field = "spec.controlPlane.patches[0]"
 	req.Patches = []cluster.Patch{{Field: field, Body: []byte(patch)}}
-	review := succeeds[cluster.Review](t)(ValidatePatches("demo", req.Spec, []PatchSet{{Role: req.Role, Patches: req.Patches}}))
+	review := succeeds[validate.Review](t)(ValidatePatches("demo", req.Spec, []PatchSet{{Role: req.Role, Patches: req.Patches}}))
 	_, err := Render(req)
 	if refused == "" {
 		if err != nil || len(review.Problems)+len(review.ProblemsIfNew) > 0 {

@@ -53,12 +53,12 @@ func TestMixedForms(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if message, node := validate(cfg), cfg.K8sNodeConfig(); message != "" || node.Labels()["rack"] != "one" || !node.SkipNodeRegistration() {
+			if message, node := validateConfig(cfg), cfg.K8sNodeConfig(); message != "" || node.Labels()["rack"] != "one" || !node.SkipNodeRegistration() {
 				t.Errorf("%s; labels %v", message, node.Labels())
 			}
 			req.Spec.Cloud.Provider, req.Spec.Cloud.Pool.SHA256, req.PodsOnControlPlanes = "machines", "1", true
-			if cfg = rendered(t, req); validate(cfg) != "" || len(cfg.K8sNodeConfig().Taints()) > 0 {
-				t.Errorf("a control plane for pods: %s; taints %v", validate(cfg), cfg.K8sNodeConfig().Taints())
+			if cfg = rendered(t, req); validateConfig(cfg) != "" || len(cfg.K8sNodeConfig().Taints()) > 0 {
+				t.Errorf("a control plane for pods: %s; taints %v", validateConfig(cfg), cfg.K8sNodeConfig().Taints())
 			}
 		})
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // addCommonSettings adds to a generated config what all Ichor clusters have in common.
@@ -118,7 +119,7 @@ func (req RenderRequest) identity(contract *coreconfig.VersionContract) (identit
 	g := req.Spec.NodeGroups[i]
 	id.labels, id.taints, id.field = g.Labels, g.Taints, fmt.Sprintf("spec.nodeGroups[%d]", i)
 	for _, key := range slices.Sorted(maps.Keys(id.labels)) {
-		if cluster.ForbiddenLabel(key) != "" {
+		if validate.ForbiddenLabel(key) != "" {
 			return id, wrongField(op, id.field+".labels", "%q cannot be set by a worker itself: Kubernetes' NodeRestriction refuses it", key)
 		}
 	}

@@ -22,6 +22,8 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/talosversion"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // Problem is something wrong with a field of the spec. Its message never holds
@@ -49,8 +51,8 @@ type PatchSet struct {
 // returns what is wrong with the patches, and with labels and versions as far as
 // they go into a config. No problems: every real config will render. The error
 // is for failures that are not the spec's.
-func ValidatePatches(name string, spec cluster.Spec, sets []PatchSet) (cluster.Review, error) {
-	var out cluster.Review
+func ValidatePatches(name string, spec cluster.Spec, sets []PatchSet) (validate.Review, error) {
+	var out validate.Review
 	contract := spec.Talos.Contract
 	if contract == "" {
 		c, err := talosversion.Contract(spec.Talos.Version)
@@ -81,19 +83,19 @@ func ValidatePatches(name string, spec cluster.Spec, sets []PatchSet) (cluster.R
 }
 
 // refusedField makes a problem of an error of kind Invalid, at its own field if it has one.
-func refusedField(field string, err error) (cluster.Review, error) {
+func refusedField(field string, err error) (validate.Review, error) {
 	if !fault.Is(err, fault.Invalid) {
-		return cluster.Review{}, err
+		return validate.Review{}, err
 	}
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Field != "" {
 		field = f.Field
 	}
-	return cluster.Review{Problems: cluster.Problems{{Field: field, Reason: strings.TrimPrefix(fault.MessageOf(err), field+": ")}}}, nil
+	return validate.Review{Problems: input.Problems{{Field: field, Reason: strings.TrimPrefix(fault.MessageOf(err), field+": ")}}}, nil
 }
 
 // tryRender renders one kind of node. It goes on without each patch that is refused, so that all of them are named.
-func tryRender(req RenderRequest, networks *networkCheck, machines []cluster.PoolMachine) (cluster.Review, error) {
-	var out cluster.Review
+func tryRender(req RenderRequest, networks *networkCheck, machines []cluster.PoolMachine) (validate.Review, error) {
+	var out validate.Review
 	talos, err := req.talosVersion()
 	if err != nil {
 		return out, err
@@ -229,9 +231,9 @@ func (m runtimeMode) String() string        { return map[bool]string{false: "clo
 func (m runtimeMode) RequiresInstall() bool { return m.metal }
 func (runtimeMode) InContainer() bool       { return false }
 
-// validate returns why a node would refuse a config, or nothing. It leaves out the versions of Kubernetes, which machinery would
+// validateConfig returns why a node would refuse a config, or nothing. It leaves out the versions of Kubernetes, which machinery would
 // hold against its own version of Talos.
-func validate(cfg config.Provider) string { return validateIn(runtimeMode{}, cfg) }
+func validateConfig(cfg config.Provider) string { return validateIn(runtimeMode{}, cfg) }
 
 func validateIn(mode runtimeMode, cfg config.Provider) string {
 	if _, err := cfg.ValidateAsClient(mode, validation.WithLocal()); err != nil {

@@ -11,18 +11,21 @@ import (
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/program"
 )
 
 // inspectPatches finds what Talos accepts in a config, and what breaks a rule of the spec or fails later on the node. Only
 // the result of all patches counts. Each fault is that of the patch after which the config has it for good.
-func (req RenderRequest) inspectPatches(base coreconfig.Provider, talos semver.Version) (cluster.Review, error) {
+func (req RenderRequest) inspectPatches(base coreconfig.Provider, talos semver.Version) (validate.Review, error) {
 	net, err := req.network()
 	if err != nil || len(req.Patches) == 0 {
-		return cluster.Review{}, err
+		return validate.Review{}, err
 	}
-	inspect := func(cfg coreconfig.Provider, field string) cluster.Review {
+	inspect := func(cfg coreconfig.Provider, field string) validate.Review {
 		n := inspection{cfg: cfg, req: req, net: net, talos: talos, field: field}
 		n.all()
 		return n.found
@@ -32,19 +35,19 @@ func (req RenderRequest) inspectPatches(base coreconfig.Provider, talos semver.V
 	for _, p := range req.Patches {
 		var problem *Problem
 		if cfg, problem = applyPatch(cfg, p, talos, meter); problem != nil {
-			return cluster.Review{}, wrongField("inspect the machine config", problem.Field, "%s", problem.Message)
+			return validate.Review{}, wrongField("inspect the machine config", problem.Field, "%s", problem.Message)
 		}
 		now := inspect(cfg, p.Field)
-		found = cluster.Review{ProblemsIfNew: withFirstFields(now.ProblemsIfNew, found.ProblemsIfNew), Warnings: withFirstFields(now.Warnings, found.Warnings)}
+		found = validate.Review{ProblemsIfNew: withFirstFields(now.ProblemsIfNew, found.ProblemsIfNew), Warnings: withFirstFields(now.Warnings, found.Warnings)}
 	}
-	ofBase := func(p cluster.Problem) bool { return p.Field == "" }
-	return cluster.Review{ProblemsIfNew: slices.DeleteFunc(found.ProblemsIfNew, ofBase), Warnings: slices.DeleteFunc(found.Warnings, ofBase)}, nil
+	ofBase := func(p input.Problem) bool { return p.Field == "" }
+	return validate.Review{ProblemsIfNew: slices.DeleteFunc(found.ProblemsIfNew, ofBase), Warnings: slices.DeleteFunc(found.Warnings, ofBase)}, nil
 }
 
 // withFirstFields gives problems that are not new the fields that they had before.
-func withFirstFields(now, before cluster.Problems) cluster.Problems {
+func withFirstFields(now, before input.Problems) input.Problems {
 	for i, p := range now {
-		if j := slices.IndexFunc(before, func(b cluster.Problem) bool { return b.Reason == p.Reason }); j >= 0 {
+		if j := slices.IndexFunc(before, func(b input.Problem) bool { return b.Reason == p.Reason }); j >= 0 {
 			now[i] = before[j]
 		}
 	}
@@ -59,7 +62,7 @@ type inspection struct {
 	net   network
 	talos semver.Version
 	field string
-	found cluster.Review
+	found validate.Review
 }
 
 func (n *inspection) problemIfNew(format string, args ...any) {
@@ -101,7 +104,7 @@ func (n *inspection) all() {
 
 // refusals finds settings with which etcd or a component of Kubernetes does not work.
 func (n *inspection) refusals() {
-	for _, r := range RefusalsOf(n.cfg, cluster.RunsWith{Talos: n.talos.String(), Kubernetes: n.req.Spec.Kubernetes.Version}) {
+	for _, r := range RefusalsOf(n.cfg, live.RunsWith{Talos: n.talos.String(), Kubernetes: n.req.Spec.Kubernetes.Version}) {
 		n.problemIfNew("%s", r)
 	}
 }
@@ -129,7 +132,7 @@ func lastValues(args map[string][]string) map[string]string {
 // name finds what would give all nodes of a kind one name, address or machine.
 func (n *inspection) name() {
 	flags, extra := n.kubeletSettings()
-	names := cluster.OwnNodeNames
+	names := validate.OwnNodeNames
 	id, address := "the cloud controller manager sets for each node", "each machine gets its address from the cloud; remove it"
 	if n.req.Spec.Cloud.HasPool() {
 		names = "sets a host name, but a node has the name of its entry in the pool; remove it, and write the name there"
@@ -180,7 +183,7 @@ func (n *inspection) labels() {
 		delete(labels, "topology.kubernetes.io/region")
 		delete(labels, "topology.kubernetes.io/zone")
 	}
-	for _, p := range cluster.CheckNode(labels, node.Taints, n.provider().NoController) {
+	for _, p := range validate.Node(labels, node.Taints, n.provider().NoController) {
 		n.problemIfNew("%s %s", p.Field, p.Reason)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/program"
 )
 
@@ -17,8 +17,8 @@ import (
 func (n *inspection) ranges() {
 	if k := n.cfg.K8sNetworkConfig(); k != nil {
 		pods, services := MainRange(k.PodCIDRs()), MainRange(k.ServiceCIDRs())
-		own := n.req.Spec.CheckRanges(n.net.pods.String(), n.net.services.String())
-		found := own.With(n.req.Spec.CheckRanges(pods.String(), services.String()))[len(own):]
+		own := validate.Ranges(n.req.Spec, n.net.pods.String(), n.net.services.String())
+		found := own.With(validate.Ranges(n.req.Spec, pods.String(), services.String()))[len(own):]
 		for _, p := range found {
 			n.problemIfNew("replaces the ranges of spec.network, so the same rules apply: %s: %s", p.Field, p.Reason)
 		}
@@ -90,7 +90,7 @@ func (n *inspection) ports() {
 	}
 	for _, p := range all {
 		open := n.openTo(p.number)
-		if p.public && !n.req.Spec.Network.AllowWorld && slices.ContainsFunc(open, cluster.OpenToInternet) {
+		if p.public && !n.req.Spec.Network.AllowWorld && slices.ContainsFunc(open, validate.OpenToInternet) {
 			n.problemIfNew("opens %s (port %d) to the whole internet; narrow it, or set spec.network.allowWorld: true if you want that", p.what, p.number)
 		}
 		if len(p.sources) > 0 && !slices.ContainsFunc(open, func(o netip.Prefix) bool { return slices.ContainsFunc(p.sources, o.Overlaps) }) {

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // canary stands for a secret in a patch; no error may show it.
@@ -135,7 +136,7 @@ func TestValidatePatches(t *testing.T) {
 	for name, tc := range map[string]struct {
 		spec cluster.Spec
 		sets []PatchSet
-		want cluster.Problems
+		want input.Problems
 	}{
 		"fine": {spec, []PatchSet{{Role: cluster.RoleControlPlane}, {Role: cluster.RoleWorker, Group: "workers"}}, nil},
 		"one problem is told once": {
@@ -144,25 +145,25 @@ func TestValidatePatches(t *testing.T) {
 				{Role: cluster.RoleControlPlane, Patches: []cluster.Patch{all}},
 				{Role: cluster.RoleWorker, Group: "workers", Patches: []cluster.Patch{all}},
 			},
-			cluster.Problems{{Field: "spec.talos.patches[0]", Reason: "is not a config patch: document at line 1: unknown fields machine.nosuch"}},
+			input.Problems{{Field: "spec.talos.patches[0]", Reason: "is not a config patch: document at line 1: unknown fields machine.nosuch"}},
 		},
 		"bad version": {
 			testSpec("1.13", "v1.36.3"), nil,
-			cluster.Problems{{Field: "spec.talos.version", Reason: `talos version "1.13" is not a version like v1.13.5`}},
+			input.Problems{{Field: "spec.talos.version", Reason: `talos version "1.13" is not a version like v1.13.5`}},
 		},
 		"wrong role": {
 			spec,
 			[]PatchSet{{Role: cluster.RoleWorker, Group: "workers", Patches: []cluster.Patch{group}}},
-			cluster.Problems{{Field: group.Field, Reason: ""}},
+			input.Problems{{Field: group.Field, Reason: ""}},
 		},
 		"bad contract": {
 			func() cluster.Spec { s := spec; s.Talos.Contract = "v1.1"; return s }(), nil,
-			cluster.Problems{{Field: "spec.talos.contract", Reason: `contract "v1.1" is not supported; supported are v1.13, v1.14`}},
+			input.Problems{{Field: "spec.talos.contract", Reason: `contract "v1.1" is not supported; supported are v1.13, v1.14`}},
 		},
 		"contract too new": {
 			func() cluster.Spec { s := spec; s.Talos.Contract = "v1.14"; return s }(),
 			[]PatchSet{{Role: cluster.RoleControlPlane}},
-			cluster.Problems{{Field: "spec.talos.contract", Reason: "v1.14 is newer than Talos v1.13.5, which cannot read it"}},
+			input.Problems{{Field: "spec.talos.contract", Reason: "v1.14 is newer than Talos v1.13.5, which cannot read it"}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // componentAt has the keys of v1alpha1, and the kinds of documents, under which components are configured.
@@ -26,7 +26,7 @@ var componentAt = map[string]string{
 
 // PatchWithout returns a config patch without some flags, feature gates, admission plugins and fields of components; nil if it has none of them.
 // Error: Invalid, without content, when it is no YAML.
-func PatchWithout(patch []byte, settings []cluster.RefusedSetting) ([]byte, error) {
+func PatchWithout(patch []byte, settings []live.RefusedSetting) ([]byte, error) {
 	var out bytes.Buffer
 	r := removal{settings: settings}
 	for decoder := yaml.NewDecoder(bytes.NewReader(patch)); ; {
@@ -56,13 +56,13 @@ func PatchWithout(patch []byte, settings []cluster.RefusedSetting) ([]byte, erro
 
 // removal takes settings out of a patch.
 type removal struct {
-	settings []cluster.RefusedSetting
+	settings []live.RefusedSetting
 	changed  bool
 }
 
 // has reports whether a setting is to be removed, and notes that.
 func (r *removal) has(component, name string, kinds ...string) bool {
-	same := func(s cluster.RefusedSetting) bool {
+	same := func(s live.RefusedSetting) bool {
 		return s.Component == component && slices.Contains(kinds, s.Kind) && strings.ReplaceAll(s.Name, "_", "-") == strings.ReplaceAll(name, "_", "-")
 	}
 	found := slices.ContainsFunc(r.settings, same)

@@ -6,11 +6,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 func TestPatchWithout(t *testing.T) {
-	settings := []cluster.RefusedSetting{
+	settings := []live.RefusedSetting{
 		{Component: "kube-apiserver", Kind: "flag", Name: "tls-min-version"},
 		{Component: "kube-apiserver", Kind: "feature gate", Name: "Old"},
 		{Component: "kube-apiserver", Kind: "admission plugin", Name: "Plugin"},

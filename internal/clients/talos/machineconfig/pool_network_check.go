@@ -17,6 +17,8 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // networkCheck holds the network of each machine of a pool against its entry, the other machines and the virtual IP address. A first
@@ -24,12 +26,12 @@ import (
 type networkCheck struct {
 	// owners has the name of the machine with each address: first by the entries, then by patches.
 	owners map[netip.Addr]string
-	found  cluster.Review
-	said   map[cluster.Problem]bool
+	found  validate.Review
+	said   map[input.Problem]bool
 }
 
 func newNetworkCheck(sets []PatchSet) *networkCheck {
-	k := &networkCheck{owners: map[netip.Addr]string{}, said: map[cluster.Problem]bool{}}
+	k := &networkCheck{owners: map[netip.Addr]string{}, said: map[input.Problem]bool{}}
 	if len(sets) == 0 {
 		return k
 	}
@@ -43,8 +45,8 @@ func newNetworkCheck(sets []PatchSet) *networkCheck {
 	return k
 }
 
-func (k *networkCheck) say(to *cluster.Problems, field, format string, args ...any) {
-	if p := (cluster.Problem{Field: field, Reason: fmt.Sprintf(format, args...)}); !k.said[p] {
+func (k *networkCheck) say(to *input.Problems, field, format string, args ...any) {
+	if p := (input.Problem{Field: field, Reason: fmt.Sprintf(format, args...)}); !k.said[p] {
 		k.said[p], *to = true, append(*to, p)
 	}
 }

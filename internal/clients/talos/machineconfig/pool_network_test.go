@@ -14,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 const secondMAC = "52:54:00:00:00:02"
@@ -144,13 +145,13 @@ func TestFixedAddressesAreOneKindOfNode(t *testing.T) {
 	spec := poolRequest(t, versions[0], cluster.RoleControlPlane, "wwid:1").Spec
 	spec.ControlPlane.Flavor, spec.Network.CIDR = "small", "10.100.0.0/16"
 	pool := "apiVersion: ichor.dev/v1alpha1\nkind: MachinePool\nspec:\n  network: {gateway: 10.100.0.1, nameservers: [10.100.0.1]}\n  machines:\n"
-	for i := range cluster.MaxPoolMachines {
+	for i := range validate.MaxPoolMachines {
 		pool += fmt.Sprintf("  - {name: n%d, address: 10.100.%d.%d, staticAddress: 10.100.%[2]d.%[3]d, mac: '5254%08[1]x', flavor: small}\n",
 			i, 1+i/250, 1+i%250)
 	}
 	sets := PatchSets(spec, map[string][]byte{cluster.PoolField: []byte(pool)})
-	found := succeeds[cluster.Review](t)(ValidatePatches("demo", spec, sets))
-	if len(sets) != 1+len(spec.NodeGroups) || len(sets[0].machines) != cluster.MaxPoolMachines || !cmp.Equal(found, cluster.Review{}) {
+	found := succeeds[validate.Review](t)(ValidatePatches("demo", spec, sets))
+	if len(sets) != 1+len(spec.NodeGroups) || len(sets[0].machines) != validate.MaxPoolMachines || !cmp.Equal(found, validate.Review{}) {
 		t.Errorf("%d kinds, the first with %d machines: %v", len(sets), len(sets[0].machines), found)
 	}
 }

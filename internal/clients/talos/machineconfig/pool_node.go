@@ -20,6 +20,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -173,11 +174,11 @@ func HasVIP(cfg coreconfig.Provider, vip netip.Addr) bool {
 }
 
 // LacksVIPLink reports whether a config puts a virtual IP address on Ichor's alias, and that selects no link with an address.
-func LacksVIPLink(cfg coreconfig.Provider, links []cluster.Link) bool {
+func LacksVIPLink(cfg coreconfig.Provider, links []live.Link) bool {
 	return slices.ContainsFunc(cfg.NetworkVirtualIPConfigs(), func(v config.NetworkVirtualIPConfig) bool { return v.Link() == vipLink }) &&
 		slices.ContainsFunc(cfg.NetworkLinkAliasConfigs(), func(a config.NetworkLinkAliasConfig) bool {
 			mac := selectedMAC.FindString(a.LinkSelector().String())
-			return a.Name() == vipLink && mac != "" && !slices.ContainsFunc(links, func(l cluster.Link) bool { return l.MAC == mac && len(l.Addresses) > 0 })
+			return a.Name() == vipLink && mac != "" && !slices.ContainsFunc(links, func(l live.Link) bool { return l.MAC == mac && len(l.Addresses) > 0 })
 		})
 }
 

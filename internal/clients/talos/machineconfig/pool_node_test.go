@@ -17,6 +17,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 const linkMAC = "52:54:00:00:00:01"
@@ -132,17 +133,17 @@ func TestLinkOfTheVIP(t *testing.T) {
 
 func TestLacksVIPLink(t *testing.T) {
 	address := []netip.Prefix{netip.MustParsePrefix("10.100.0.5/24")}
-	other := cluster.Link{Name: "eth1", MAC: "52:54:00:00:00:02", Addresses: address}
+	other := live.Link{Name: "eth1", MAC: "52:54:00:00:00:02", Addresses: address}
 	for name, c := range map[string]struct {
-		links   []cluster.Link
+		links   []live.Link
 		patches []string
 		want    bool
 	}{
-		"as it was taken":          {links: []cluster.Link{other, {MAC: linkMAC, Addresses: address}}},
-		"a new mainboard":          {links: []cluster.Link{other}, want: true},
-		"a card beside a dead one": {links: []cluster.Link{{MAC: linkMAC}, other}, want: true},
+		"as it was taken":          {links: []live.Link{other, {MAC: linkMAC, Addresses: address}}},
+		"a new mainboard":          {links: []live.Link{other}, want: true},
+		"a card beside a dead one": {links: []live.Link{{MAC: linkMAC}, other}, want: true},
 		"a patch has moved it": {
-			links: []cluster.Link{other}, patches: []string{"{apiVersion: v1alpha1, kind: Layer2VIPConfig, name: 10.100.0.10, link: eth1}"},
+			links: []live.Link{other}, patches: []string{"{apiVersion: v1alpha1, kind: Layer2VIPConfig, name: 10.100.0.10, link: eth1}"},
 		},
 	} {
 		for _, v := range versions {

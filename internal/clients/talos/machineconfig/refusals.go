@@ -12,13 +12,14 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/program"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // Refusals returns the settings of a machine config, plain or compressed, with which etcd or a component of Kubernetes does
 // not work. Errors: Invalid for a version of Talos that is none; Internal, without content, when the config cannot be read.
-func Refusals(config secrets.Value, on cluster.RunsWith) ([]cluster.RefusedSetting, error) {
+func Refusals(config secrets.Value, on live.RunsWith) ([]live.RefusedSetting, error) {
 	if minorOf(on.Talos) == "" {
 		return nil, fault.New(fault.Invalid, "check the flags of a machine config", "%q is not a version of Talos", on.Talos)
 	}
@@ -30,8 +31,8 @@ func Refusals(config secrets.Value, on cluster.RunsWith) ([]cluster.RefusedSetti
 }
 
 // RefusalsOf is Refusals for a config that has been read.
-func RefusalsOf(cfg coreconfig.Provider, on cluster.RunsWith) []cluster.RefusedSetting {
-	var out []cluster.RefusedSetting
+func RefusalsOf(cfg coreconfig.Provider, on live.RunsWith) []live.RefusedSetting {
+	var out []live.RefusedSetting
 	for _, s := range Starts(cfg, on) {
 		out = append(out, s.Refused()...)
 	}
@@ -77,7 +78,7 @@ var flagsOfTalos = []struct {
 }
 
 // Starts returns how Talos starts each program of a config; a worker has only the kubelet.
-func Starts(cfg coreconfig.Provider, on cluster.RunsWith) []program.Start {
+func Starts(cfg coreconfig.Provider, on live.RunsWith) []program.Start {
 	talos, _ := cluster.ParseVersion(on.Talos)
 	start := func(name, image string, flags map[string][]string) program.Start {
 		s := program.Start{

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/talosversion"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/model/program"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -45,7 +45,7 @@ func TestAcceptedNamesCoverAllVersions(t *testing.T) {
 
 // testsuite/programs has the cases that real programs can judge. These need other versions, or Talos itself.
 func TestRefusals(t *testing.T) {
-	const older, newer, exits = "v1.13.5", "v1.14.1", cluster.ExitsAtStart
+	const older, newer, exits = "v1.13.5", "v1.14.1", live.ExitsAtStart
 	config := func(rest string) string {
 		return "version: v1alpha1\nmachine: {type: controlplane}\ncluster: {network: {}, " + rest + "}"
 	}
@@ -57,7 +57,7 @@ func TestRefusals(t *testing.T) {
 	gates := func(text string) string { return args("apiServer", "feature_gates: '"+text+"'") }
 	for _, tc := range []struct {
 		talos, kubernetes, data, config string
-		when                            cluster.Failure
+		when                            live.Failure
 		want                            string
 	}{
 		{newer, "v1.36.3", "", gates("AnyVolumeDataSource=true"), "", ""},
@@ -77,17 +77,17 @@ func TestRefusals(t *testing.T) {
 		{newer, "v1.36.0", "", args("apiServer", "event-ttl: "+canary), exits, "write a time span"},
 		{newer, "v1.33.0", "", args("apiServer", "cloud-provider: external"), exits, "which Kubernetes 1.33 has removed"},
 		{newer, "", "", document("KubeletConfig", "config: {featureGates: {SidecarContainers: true}}"), exits, "which Kubernetes 1.37 has removed"},
-		{newer, "", "", document("KubeletConfig", "config: {memorySwap: {swapBehaviour: a}}"), cluster.NotStarted, "did you mean memorySwap.swapBehavior?"},
-		{older, "", "", document("KubeletConfig", "config: {defaultPodSysctls: {}}"), cluster.NotStarted, "which is new in Talos 1.14"},
+		{newer, "", "", document("KubeletConfig", "config: {memorySwap: {swapBehaviour: a}}"), live.NotStarted, "did you mean memorySwap.swapBehavior?"},
+		{older, "", "", document("KubeletConfig", "config: {defaultPodSysctls: {}}"), live.NotStarted, "which is new in Talos 1.14"},
 		{newer, "", "", document("KubeAPIServerConfig", "extraArgs: {oidc_client_id: a}"), exits, "beside the flag authentication-config that Talos 1.14 sets"},
 		{
-			newer, "", "", document("KubeControllerManagerConfig", "extraArgs: {node-cidr-mask-size: '25'}"), cluster.ExitsAsLeader,
+			newer, "", "", document("KubeControllerManagerConfig", "extraArgs: {node-cidr-mask-size: '25'}"), live.ExitsAsLeader,
 			"would exit once it becomes the leader; use the flag node-cidr-mask-size-ipv4 instead",
 		},
 		{newer, "", "", args("controllerManager", "node-cidr-mask-size: '25', controllers: -nodeipam"), "", ""},
 		{older, "", "", args("apiServer", "tls-min-version: VersionTLS13"), "", ""},
-		{newer, "", "", args("apiServer", "tls-min-version: VersionTLS13"), cluster.NotStarted, "Talos requires TLS 1.3 itself"},
-		{newer, "", "", args("apiServer", "tls_min_version: VersionTLS12"), cluster.Misbehaves, "which Talos reserves"},
+		{newer, "", "", args("apiServer", "tls-min-version: VersionTLS13"), live.NotStarted, "Talos requires TLS 1.3 itself"},
+		{newer, "", "", args("apiServer", "tls_min_version: VersionTLS12"), live.Misbehaves, "which Talos reserves"},
 		{newer, "", "", args("etcd", "experimental-compaction-batch-limit: '5'"), exits, "use the flag compaction-batch-limit instead"},
 		{newer, "", "", args("etcd", "experimental-initial-corrupt-check: 'true'"), exits, "the feature gate InitialCorruptCheck replaces it"},
 		{newer, "", "", args("etcd", "experimental-watch-progress-notify-interval: 1s"), exits, "replaces it, and Talos sets that"},
@@ -101,7 +101,7 @@ func TestRefusals(t *testing.T) {
 		{newer, "", "3.5.0", config(""), exits, "give cluster.etcd.image a version 3.6 first"},
 		{newer, "", "3.5.0", strings.Replace(args("etcd", "a: b"), "controlplane", "worker", 1), "", ""},
 	} {
-		got, err := Refusals(secrets.NewValue([]byte(tc.config)), cluster.RunsWith{Talos: tc.talos, Kubernetes: tc.kubernetes, EtcdData: tc.data})
+		got, err := Refusals(secrets.NewValue([]byte(tc.config)), live.RunsWith{Talos: tc.talos, Kubernetes: tc.kubernetes, EtcdData: tc.data})
 		switch {
 		case err != nil:
 			t.Errorf("%s: %v", tc.config, err)
@@ -115,7 +115,7 @@ func TestRefusals(t *testing.T) {
 func TestRefusalsOfWhatCannotBeRead(t *testing.T) {
 	config := secrets.NewValue([]byte(canary + ": ["))
 	for version, want := range map[string]fault.Kind{"v1.14.1": fault.Internal, "": fault.Invalid} {
-		if _, err := Refusals(config, cluster.RunsWith{Talos: version}); fault.KindOf(err) != want || strings.Contains(err.Error(), canary) {
+		if _, err := Refusals(config, live.RunsWith{Talos: version}); fault.KindOf(err) != want || strings.Contains(err.Error(), canary) {
 			t.Errorf("Talos %q: got %v, want the kind %v", version, err, want)
 		}
 	}

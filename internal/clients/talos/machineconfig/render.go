@@ -139,7 +139,7 @@ func Render(req RenderRequest) (Rendered, error) {
 		return out, err
 	}
 	if moved {
-		if message := validate(cfg); message != "" {
+		if message := validateConfig(cfg); message != "" {
 			return out, fault.New(fault.Invalid, op, "%s", message)
 		}
 	}
@@ -235,7 +235,7 @@ func (req RenderRequest) base() (config.Provider, error) {
 	if err != nil {
 		return nil, fault.New(fault.Internal, op, "%s", Explain(err))
 	}
-	if message := validate(out); message != "" {
+	if message := validateConfig(out); message != "" {
 		return nil, fault.New(fault.Invalid, op, "%s", message)
 	}
 	return out, nil

@@ -147,7 +147,7 @@ func SetSecret(base secrets.Value, name cluster.SecretName, v Versions, order []
 	if err != nil {
 		return secrets.Value{}, fault.New(fault.Invalid, op, "%s", Explain(err))
 	}
-	if message := validate(next); message != "" {
+	if message := validateConfig(next); message != "" {
 		return secrets.Value{}, fault.New(fault.Invalid, op, "%s", message)
 	}
 	was, err := DigestOf(cfg)

@@ -15,8 +15,8 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -101,7 +101,7 @@ func textOf(source string, data []byte) ([]byte, error) {
 	if why := decode.ForeignFile(data); why != "" {
 		return nil, invalid(source, 0, "%s", why)
 	}
-	text, bad := cluster.Text(data)
+	text, bad := input.Text(data)
 	if bad != nil {
 		return nil, invalid(source, bad.Line, "%s", bad.Reason)
 	}

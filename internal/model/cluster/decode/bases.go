@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // Limits of a cluster's file. Each base may have MaxDocument bytes.
@@ -48,15 +49,15 @@ type File struct {
 type Merged struct {
 	Cluster cluster.Cluster
 	// Positions are empty if there is no spec to check. Cluster then has at most its kind and name.
-	Positions cluster.Positions
+	Positions input.Positions
 	// Warnings are about empty values that change nothing.
-	Warnings cluster.Problems
+	Warnings input.Problems
 	// names puts the names of items into paths. It is nil without bases.
 	names *strings.Replacer
 }
 
 // Locate is Positions.Locate. With bases, paths get the names of items, since no file has the indexes of a merged list.
-func (m Merged) Locate(p cluster.Problems) cluster.Problems {
+func (m Merged) Locate(p input.Problems) input.Problems {
 	out := m.Positions.Locate(p)
 	for i := 0; m.names != nil && i < len(out); i++ {
 		out[i].Field, out[i].Reason = m.names.Replace(out[i].Field), m.names.Replace(out[i].Reason)
@@ -66,7 +67,7 @@ func (m Merged) Locate(p cluster.Problems) cluster.Problems {
 
 // DecodeFile is Decode for a file that may have bases. read returns a base by its path; if it is nil, bases are a problem. Files are merged only
 // if each is well-formed, since all else that seems wrong may follow from that.
-func DecodeFile(data []byte, read func(path string) ([]byte, error)) (Merged, cluster.Problems) {
+func DecodeFile(data []byte, read func(path string) ([]byte, error)) (Merged, input.Problems) {
 	var f File
 	own := decodeData(data, &f)
 	if len(f.Bases)+len(f.Without) == 0 && !own.problems.Has(basesField) {
@@ -74,14 +75,14 @@ func DecodeFile(data []byte, read func(path string) ([]byte, error)) (Merged, cl
 	}
 	unmerged := Merged{Cluster: cluster.Cluster{APIVersion: f.APIVersion, Kind: f.Kind, Metadata: cluster.Metadata{Name: f.Metadata.Name}}}
 	listed := own.problems.With(f.checkLists(read != nil))
-	if slices.ContainsFunc(listed, func(p cluster.Problem) bool { return p.Field == basesField }) {
+	if slices.ContainsFunc(listed, func(p input.Problem) bool { return p.Field == basesField }) {
 		return unmerged, own.lines.Locate(listed).ByLine()
 	}
 	problems := slices.Clone(listed)
 	m := &merger{files: map[*yaml.Node]string{}}
 	var bases []*yaml.Node
 	for i, name := range f.Bases {
-		if field := cluster.Indexed(basesField, i); !listed.Has(field) {
+		if field := input.Indexed(basesField, i); !listed.Has(field) {
 			root, found := m.base(field, path.Clean(name), read)
 			bases, problems = append(bases, root), append(problems, found...)
 		}
@@ -107,7 +108,7 @@ func DecodeFile(data []byte, read func(path string) ([]byte, error)) (Merged, cl
 }
 
 // checkLists finds what is wrong with bases and without before any file is read.
-func (f File) checkLists(hasFolder bool) (p cluster.Problems) {
+func (f File) checkLists(hasFolder bool) (p input.Problems) {
 	switch {
 	case len(f.Bases) > 0 && !hasFolder:
 		p.Add(basesField, "%s", basesNeedFile)
@@ -124,11 +125,11 @@ func (f File) checkLists(hasFolder bool) (p cluster.Problems) {
 	for i, name := range f.Bases {
 		switch first, twice := seen[path.Clean(name)]; {
 		case name == "":
-			p.Add(cluster.Indexed(basesField, i), "must be the path of a file, for example ../bases/all.yaml")
+			p.Add(input.Indexed(basesField, i), "must be the path of a file, for example ../bases/all.yaml")
 		case strings.Contains(name, "://"):
-			p.Add(cluster.Indexed(basesField, i), "is a URL; a base is a file, named by its path relative to this file")
+			p.Add(input.Indexed(basesField, i), "is a URL; a base is a file, named by its path relative to this file")
 		case twice:
-			p.Add(cluster.Indexed(basesField, i), "is listed twice, first as %s", cluster.Indexed(basesField, first))
+			p.Add(input.Indexed(basesField, i), "is listed twice, first as %s", input.Indexed(basesField, first))
 		default:
 			seen[path.Clean(name)] = i
 		}
@@ -137,19 +138,19 @@ func (f File) checkLists(hasFolder bool) (p cluster.Problems) {
 }
 
 // base reads a base, which a field names. Problems in the base have its name as their File.
-func (m *merger) base(field, name string, read func(path string) ([]byte, error)) (*yaml.Node, cluster.Problems) {
+func (m *merger) base(field, name string, read func(path string) ([]byte, error)) (*yaml.Node, input.Problems) {
 	data, err := read(name)
 	if err != nil {
 		reason := fmt.Sprintf("cannot be read: %v", err)
 		if strings.Contains(name, `\`) {
 			reason += `; write / instead of \`
 		}
-		return nil, cluster.Problems{{Field: field, Reason: reason}}
+		return nil, input.Problems{{Field: field, Reason: reason}}
 	}
 	f, d := decodeBase(data)
 	if len(d.lines) > 0 && (f.Kind == cluster.Kind || f.Kind == cluster.PoolKind || f.Kind == cluster.WavesKind ||
 		f.Kind != cluster.BaseKind && f.APIVersion != cluster.APIVersion) {
-		return nil, cluster.Problems{{Field: field, Reason: "is not a base, which has apiVersion: " + cluster.APIVersion + " and kind: " + cluster.BaseKind}}
+		return nil, input.Problems{{Field: field, Reason: "is not a base, which has apiVersion: " + cluster.APIVersion + " and kind: " + cluster.BaseKind}}
 	}
 	for i := range d.problems {
 		d.problems[i].File = name
@@ -170,13 +171,13 @@ func CheckBase(data []byte) error {
 
 func decodeBase(data []byte) (f File, _ *decoder) {
 	if why := ForeignFile(data); why != "" {
-		return f, &decoder{problems: cluster.Problems{{Reason: why}}}
+		return f, &decoder{problems: input.Problems{{Reason: why}}}
 	}
 	d := decodeData(data, &f)
 	if len(d.lines) == 0 {
 		return f, d
 	}
-	var p cluster.Problems
+	var p input.Problems
 	if f.APIVersion != cluster.APIVersion {
 		p.Add("apiVersion", "must be %s", cluster.APIVersion)
 	}
@@ -197,7 +198,7 @@ func decodeBase(data []byte) (f File, _ *decoder) {
 }
 
 // decode reads the merged document.
-func (m *merger) decode(root *yaml.Node) (Merged, cluster.Problems) {
+func (m *merger) decode(root *yaml.Node) (Merged, input.Problems) {
 	d := newDecoder()
 	d.files = m.files
 	out := Merged{Positions: d.lines, Warnings: m.warnings}

@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 var (
@@ -62,7 +63,7 @@ var guarded = map[reflect.Type]struct{ server, secret string }{
 type merger struct {
 	// files has the base of each node.
 	files    map[*yaml.Node]string
-	warnings cluster.Problems
+	warnings input.Problems
 }
 
 // innerType returns the type of a struct's field, of a map's values or of a list's items; nil for an unknown field.
@@ -103,7 +104,7 @@ func (m *merger) plain(file string, n *yaml.Node, t reflect.Type) *yaml.Node {
 			return
 		}
 		k, v = &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key, Line: k.Line}, m.plain(file, v, inner)
-		if name := cluster.Trim(v.Value); key == "file" && pinned[t] != nil && file != "" && !isBlank(v) && !path.IsAbs(name) {
+		if name := input.Trim(v.Value); key == "file" && pinned[t] != nil && file != "" && !isBlank(v) && !path.IsAbs(name) {
 			v.Tag, v.Value = "!!str", path.Join(path.Dir(file), name)
 		}
 		m.files[k], out.Content = file, append(out.Content, k, v)
@@ -113,7 +114,7 @@ func (m *merger) plain(file string, n *yaml.Node, t reflect.Type) *yaml.Node {
 
 // isBlank is isEmpty, also for a text of spaces.
 func isBlank(n *yaml.Node) bool {
-	return isEmpty(n) || n.Kind == yaml.ScalarNode && cluster.Trim(n.Value) == ""
+	return isEmpty(n) || n.Kind == yaml.ScalarNode && input.Trim(n.Value) == ""
 }
 
 // merge returns a later value over an earlier one, which it uses up.
@@ -140,14 +141,14 @@ func (m *merger) mergeKeys(field string, was, later *yaml.Node, t reflect.Type) 
 	for j := 0; j < len(later.Content); j += 2 {
 		k, v := later.Content[j], later.Content[j+1]
 		i, had := places[k.Value]
-		inner := cluster.JoinField(field, k.Value)
+		inner := input.JoinField(field, k.Value)
 		switch {
 		case !had:
 			out = append(out, k, v)
 		case !isBlank(v), t.Kind() == reflect.Map && !isNull(v), isNull(out[i+1]): // a label may have an empty value
 			out[i], out[i+1] = k, m.merge(inner, out[i+1], v, innerType(t, k.Value))
 		case field != "" && !isBlank(out[i+1]):
-			m.warnings = append(m.warnings, cluster.Problem{
+			m.warnings = append(m.warnings, input.Problem{
 				Field: inner, File: m.files[k], Line: k.Line,
 				Reason: "is empty, so the value of the base stays; to remove that, list the field under without in the cluster's file",
 			})
@@ -231,7 +232,7 @@ func valueOf(n *yaml.Node, key string) *yaml.Node {
 
 func textOf(n *yaml.Node, key string) string {
 	if v := valueOf(n, key); v != nil && !isNull(v) {
-		return cluster.Trim(v.Value)
+		return input.Trim(v.Value)
 	}
 	return ""
 }

@@ -16,6 +16,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // Each head has two lines.
@@ -24,7 +26,7 @@ const (
 	clusterHead = "apiVersion: ichor.dev/v1alpha1\nkind: Cluster\n"
 )
 
-func decodeWith(own string, bases map[string]string) (decode.Merged, cluster.Problems) {
+func decodeWith(own string, bases map[string]string) (decode.Merged, input.Problems) {
 	return decode.DecodeFile([]byte(own), func(path string) ([]byte, error) {
 		if text, ok := bases[path]; ok {
 			return []byte(text), nil
@@ -198,7 +200,7 @@ func TestMergedProblemsNameTheirFiles(t *testing.T) {
 		"a.yaml": baseHead + "spec:\n  nodeGroups:\n    - {name: gpu, flavor: f, max: 1}\n    - name: web\n      diskGiB: 1\n",
 	})
 	var got []string
-	for _, p := range append(problems, m.Locate(m.Cluster.Validate())...) {
+	for _, p := range append(problems, m.Locate(validate.Cluster(m.Cluster))...) {
 		if strings.HasPrefix(p.Field, "spec.nodeGroups") {
 			got = append(got, fmt.Sprint(p.Field, " ", p.File, ":", p.Line))
 		}

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // member is a key of a mapping with its value, or a named item of a list.
@@ -24,7 +25,7 @@ func membersOf(field string, n *yaml.Node, t reflect.Type) map[string]member {
 	for i, inner := range n.Content {
 		switch {
 		case n.Kind == yaml.MappingNode && i%2 == 0:
-			out[cluster.JoinField(field, inner.Value)] = member{n, inner, n.Content[i+1], t, innerType(t, inner.Value)}
+			out[input.JoinField(field, inner.Value)] = member{n, inner, n.Content[i+1], t, innerType(t, inner.Value)}
 		case n.Kind == yaml.SequenceNode && itemNames[t.Elem()] != nil:
 			out[field+"["+nameOf(inner, t.Elem())+"]"] = member{n, nil, inner, t, t.Elem()}
 		}
@@ -33,12 +34,12 @@ func membersOf(field string, n *yaml.Node, t reflect.Type) map[string]member {
 }
 
 // removeFields removes paths from the merged bases. All are looked up first, so their order does not matter.
-func removeFields(root *yaml.Node, paths []string) (p cluster.Problems) {
+func removeFields(root *yaml.Node, paths []string) (p input.Problems) {
 	var found []member
 	known := map[string]map[string]member{}
 	for i, want := range paths {
 		if m, why := findMember(root, want, known); why != "" {
-			p.Add(cluster.Indexed(withoutField, i), "%s", why)
+			p.Add(input.Indexed(withoutField, i), "%s", why)
 		} else {
 			found = append(found, m)
 		}
@@ -55,7 +56,7 @@ func removeFields(root *yaml.Node, paths []string) (p cluster.Problems) {
 
 // findMember returns the member with a path, or why there is none. known keeps the members of the paths that were visited.
 func findMember(root *yaml.Node, want string, known map[string]map[string]member) (_ member, why string) {
-	if !cluster.IsWithin(want, "spec") && !cluster.IsWithin(want, "metadata.labels") {
+	if !input.IsWithin(want, "spec") && !input.IsWithin(want, "metadata.labels") {
 		return member{}, "must be a path that begins with spec or metadata.labels, for example spec.nodeGroups[gpu]"
 	}
 	field, at := "", member{value: root, typ: clusterType}
@@ -65,7 +66,7 @@ func findMember(root *yaml.Node, want string, known map[string]map[string]member
 		}
 		members, next := known[field], ""
 		for inner := range members {
-			if cluster.IsWithin(want, inner) && len(inner) > len(next) {
+			if input.IsWithin(want, inner) && len(inner) > len(next) {
 				next = inner
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // MaxDocument is the size limit of a file, in bytes. Specs are far smaller, and Temporal accepts 2 MiB in
@@ -30,7 +31,7 @@ const maxNodes = 100_000
 // path and line. They never contain values, since an inline document may hold secrets.
 //
 // The positions can be used even when there are problems. They are empty when nothing could be read.
-func Cluster(data []byte) (cluster.Cluster, cluster.Positions, error) {
+func Cluster(data []byte) (cluster.Cluster, input.Positions, error) {
 	var c cluster.Cluster
 	pos, err := Into(data, &c)
 	return c, pos, err
@@ -40,14 +41,14 @@ func Cluster(data []byte) (cluster.Cluster, cluster.Positions, error) {
 // text:"…" says how a text is checked: free (any characters, such as a path), verbatim (not even spaces
 // around it are removed) or version; without the tag it is a name or reference, in which confusable
 // characters are problems.
-func Into(data []byte, out any) (cluster.Positions, error) {
+func Into(data []byte, out any) (input.Positions, error) {
 	d := decodeData(data, out)
 	return d.lines, d.problems.Err()
 }
 
 // Stored is DecodeInto for what an earlier release may have accepted: a stored document, or an input in a history. It ignores Typos
 // and empty fields as those releases did, so that the result stays the same.
-func Stored(data []byte, out any) (cluster.Positions, error) {
+func Stored(data []byte, out any) (input.Positions, error) {
 	d := decodeAs(data, out, true)
 	return d.lines, d.problems.Err()
 }
@@ -56,15 +57,15 @@ func decodeData(data []byte, out any) *decoder { return decodeAs(data, out, fals
 
 func decodeAs(data []byte, out any, stored bool) *decoder {
 	if len(data) > MaxDocument {
-		return &decoder{problems: cluster.Problems{{Reason: fmt.Sprintf("the document has %d bytes; the limit is %d", len(data), MaxDocument)}}}
+		return &decoder{problems: input.Problems{{Reason: fmt.Sprintf("the document has %d bytes; the limit is %d", len(data), MaxDocument)}}}
 	}
-	read := cluster.Text
+	read := input.Text
 	if stored {
-		read = cluster.StoredText
+		read = input.StoredText
 	}
 	text, bad := read(data)
 	if bad != nil {
-		return &decoder{problems: cluster.Problems{*bad}}
+		return &decoder{problems: input.Problems{*bad}}
 	}
 	target := reflect.ValueOf(out).Elem()
 	fresh := reflect.New(target.Type()).Elem()
@@ -119,11 +120,11 @@ func decodeText(text []byte, out reflect.Value, stored bool) *decoder {
 }
 
 // EmptyDocument is the problem of an empty file. Callers for which an empty file is valid ignore it.
-var EmptyDocument = cluster.Problem{Reason: "the document is empty"}
+var EmptyDocument = input.Problem{Reason: "the document is empty"}
 
 // parse reads the only document that is not empty; there may be document markers (---) before and after
 // it. The problems are those of the file as a whole.
-func parse(data []byte) (*yaml.Node, cluster.Problems, error) {
+func parse(data []byte) (*yaml.Node, input.Problems, error) {
 	if json.Valid(data) {
 		n, err := jsonNode(data)
 		return n, nil, err
@@ -135,7 +136,7 @@ func parse(data []byte) (*yaml.Node, cluster.Problems, error) {
 		err := dec.Decode(&doc)
 		switch {
 		case errors.Is(err, io.EOF) && root == nil:
-			return nil, cluster.Problems{EmptyDocument}, nil
+			return nil, input.Problems{EmptyDocument}, nil
 		case errors.Is(err, io.EOF):
 			return root, nil, nil
 		case err != nil:
@@ -148,7 +149,7 @@ func parse(data []byte) (*yaml.Node, cluster.Problems, error) {
 		switch {
 		case content.Kind == 0 || isNull(content):
 		case root != nil:
-			return root, cluster.Problems{{Line: doc.Line, Reason: "a second document follows; write it into a file of its own"}}, nil
+			return root, input.Problems{{Line: doc.Line, Reason: "a second document follows; write it into a file of its own"}}, nil
 		default:
 			root = content
 		}

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // safeguards are the fields that must not be left without a value, as they are when a variable was not set: their defaults protect less
@@ -40,7 +41,7 @@ var onlyName = regexp.MustCompile(`^[A-Za-z_$][-_A-Za-z]*$`)
 // meaning, as loadBalancer: {} and a label without a value have.
 func (d *decoder) whyNotIgnored(path, key string, v *yaml.Node, beside map[string]field) string {
 	isWrittenMap := func(name string) bool {
-		_, written := d.lines[cluster.JoinField(path, name)]
+		_, written := d.lines[input.JoinField(path, name)]
 		return written && beside[name].value.Kind() == reflect.Map
 	}
 	switch {

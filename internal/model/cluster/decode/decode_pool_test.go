@@ -9,6 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 const poolHead = "apiVersion: ichor.dev/v1alpha1\nkind: MachinePool\nspec:\n  machines:\n"
@@ -63,7 +65,7 @@ func TestProblemsOfAPool(t *testing.T) {
 		{more, more + ", disc: 'serial:1'", "disc", "did you mean disk?"},
 	} {
 		_, err := Pool([]byte(strings.Replace(twoMachines, tc.old, tc.new, 1)))
-		got, _ := errors.AsType[cluster.Problems](err)
+		got, _ := errors.AsType[input.Problems](err)
 		if len(got) != 1 || got[0].Field != "spec.machines[1]."+tc.field || got[0].Line != 6 || !strings.Contains(got[0].Reason, tc.reason) {
 			t.Errorf("%s: %v, want %s in line 6: %s", tc.new, err, tc.field, tc.reason)
 		}
@@ -72,7 +74,7 @@ func TestProblemsOfAPool(t *testing.T) {
 
 func TestLimitsOfAPool(t *testing.T) {
 	text := poolHead
-	for i := range cluster.MaxPoolMachines {
+	for i := range validate.MaxPoolMachines {
 		text += fmt.Sprintf("  - {name: n%d, address: 10.0.%d.%d, mac: 5254000%05x, flavor: s}\n", i, i/250, i%250+1, i)
 	}
 	if _, err := Pool([]byte(text)); err != nil {
@@ -82,7 +84,7 @@ func TestLimitsOfAPool(t *testing.T) {
 		t.Errorf("one more: %v", err)
 	}
 	_, err := Pool([]byte(strings.ReplaceAll(text, "flavor: s", "flavor: -")))
-	if got, _ := errors.AsType[cluster.Problems](err); len(got) != mostPoolProblems+1 {
+	if got, _ := errors.AsType[input.Problems](err); len(got) != mostPoolProblems+1 {
 		t.Errorf("a mistake in each entry gives %d problems", len(got))
 	}
 }

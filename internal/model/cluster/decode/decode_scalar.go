@@ -11,11 +11,12 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 func (d *decoder) scalar(path string, n *yaml.Node, out reflect.Value) {
 	if n.Kind == yaml.MappingNode && len(n.Content) == 2 && n.Content[0].Kind == yaml.MappingNode {
-		d.fail(path, n, "%s", cluster.PlaceholderProblem("{{}}", true)) // {{ … }}, as templates have it
+		d.fail(path, n, "%s", input.PlaceholderProblem("{{}}", true)) // {{ … }}, as templates have it
 		return
 	}
 	if n.Kind != yaml.ScalarNode {
@@ -67,16 +68,16 @@ func (d *decoder) readText(n *yaml.Node) (string, string) {
 	if d.text == ruleVerbatim {
 		return n.Value, ""
 	}
-	s := cluster.Trim(n.Value)
+	s := input.Trim(n.Value)
 	switch d.text {
 	case ruleFree:
-		return s, cluster.PlaceholderProblem(s, false)
+		return s, input.PlaceholderProblem(s, false)
 	case ruleVersion:
 		if versionStart.MatchString(s) {
 			s = "v" + strings.TrimLeft(s, "vV")
 		}
 	}
-	return s, cluster.BadWord(s)
+	return s, input.BadWord(s)
 }
 
 // versionStart matches the beginning of a version, with or without its v.
@@ -94,7 +95,7 @@ var (
 
 // readInt reads a whole number, with or without quotes. Its messages repeat nothing but digits.
 func readInt(n *yaml.Node, path string) (int, string) {
-	s, tag := cluster.Trim(n.Value), n.ShortTag()
+	s, tag := input.Trim(n.Value), n.ShortTag()
 	if tag == "!!int" || tag == "!!str" && digits.MatchString(s) {
 		if i, err := strconv.Atoi(s); err == nil {
 			return i, ""
@@ -133,7 +134,7 @@ func inUnitOf(path, text string) string {
 }
 
 func readFloat(n *yaml.Node) (float64, string) {
-	s, tag := cluster.Trim(n.Value), n.ShortTag()
+	s, tag := input.Trim(n.Value), n.ShortTag()
 	if tag == "!!int" || tag == "!!float" || tag == "!!str" {
 		if f, err := strconv.ParseFloat(s, 64); err == nil && !math.IsNaN(f) && !math.IsInf(f, 0) && !strings.ContainsAny(s, "xXpP_") {
 			return f, ""
@@ -154,7 +155,7 @@ func readFloat(n *yaml.Node) (float64, string) {
 
 // hintOf names a confusable character or placeholder that may be why a text could not be read.
 func hintOf(s string) string {
-	if why := cluster.BadWord(s); why != "" {
+	if why := input.BadWord(s); why != "" {
 		return "; it " + why
 	}
 	return ""
@@ -163,14 +164,14 @@ func hintOf(s string) string {
 // readBool also accepts yes, no, on and off, which are booleans in YAML 1.1.
 func readBool(n *yaml.Node) (value bool, why string) {
 	if tag := n.ShortTag(); tag == "!!bool" || tag == "!!str" {
-		switch strings.ToLower(cluster.Trim(n.Value)) {
+		switch strings.ToLower(input.Trim(n.Value)) {
 		case "true", "yes", "on":
 			return true, ""
 		case "false", "no", "off":
 			return false, ""
 		}
 	}
-	return false, "must be true or false, not " + kindName(n) + hintOf(cluster.Trim(n.Value))
+	return false, "must be true or false, not " + kindName(n) + hintOf(input.Trim(n.Value))
 }
 
 // durationPart is one part of a duration, such as "10 min"; "m" is minutes, as in Go.
@@ -190,7 +191,7 @@ const durationAdvice = "must be a time span such as 90s or 10m"
 
 // readDuration reads "90s", "1h 30m" and "10 min".
 func readDuration(n *yaml.Node) (time.Duration, string) {
-	s := strings.ToLower(cluster.Trim(n.Value))
+	s := strings.ToLower(input.Trim(n.Value))
 	switch tag := n.ShortTag(); {
 	case tag == "!!int" && digits.MatchString(s) && len(s) < 10 && s != "0":
 		return 0, durationAdvice + "; a number alone has no unit: write " + s + "s or " + s + "m"

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // parserQuotes matches quoted parts of a parser's message. They are characters of YAML's syntax, such as
@@ -21,8 +21,8 @@ var (
 
 // SyntaxProblem turns a parser's error into a problem that does not quote the file. The parser reports
 // the place where it failed; the cause is often a line above, so common mistakes are searched for there.
-func SyntaxProblem(text []byte, err error) cluster.Problem {
-	p := cluster.Problem{Reason: "is not valid YAML"}
+func SyntaxProblem(text []byte, err error) input.Problem {
+	p := input.Problem{Reason: "is not valid YAML"}
 	var load *yaml.LoadError
 	if errors.As(err, &load) {
 		p.Line = load.Mark.Line
@@ -34,7 +34,7 @@ func SyntaxProblem(text []byte, err error) cluster.Problem {
 		})
 	}
 	if line, why := fileCause(text); why != "" {
-		return cluster.Problem{Line: line, Reason: why}
+		return input.Problem{Line: line, Reason: why}
 	}
 	const before = 3 // lines
 	var near []structureLine
@@ -51,7 +51,7 @@ func SyntaxProblem(text []byte, err error) cluster.Problem {
 	}
 	for i := len(near) - 1; i >= 0; i-- {
 		if why := lineCause(near[i].text); why != "" {
-			return cluster.Problem{Line: near[i].number, Reason: why}
+			return input.Problem{Line: near[i].number, Reason: why}
 		}
 	}
 	// A quote without an end includes the lines up to the next quote.
@@ -60,7 +60,7 @@ func SyntaxProblem(text []byte, err error) cluster.Problem {
 			break
 		}
 		if m := pair.FindStringSubmatch(l.text); m != nil && openQuote.MatchString(strings.TrimSpace(m[1])) {
-			return cluster.Problem{Line: l.number, Reason: "has a quote that does not end"}
+			return input.Problem{Line: l.number, Reason: "has a quote that does not end"}
 		}
 	}
 	return p
@@ -77,7 +77,7 @@ func fileCause(text []byte) (line int, why string) {
 		return first, "is HTML or XML; was a web page saved instead of the file?"
 	}
 	if at := control(text); at >= 0 {
-		return cluster.LineAt(text, at), "has " + cluster.DescribeCharacter(rune(text[at]), "a control character") + "; delete it"
+		return input.LineAt(text, at), "has " + input.DescribeCharacter(rune(text[at]), "a control character") + "; delete it"
 	}
 	return jsonComment(text)
 }
@@ -217,7 +217,7 @@ func lineCause(line string) string {
 	if why := valueCause(value); why != "" {
 		return why
 	}
-	switch odd := cluster.OddCharacter(trimmed); {
+	switch odd := input.OddCharacter(trimmed); {
 	case odd != "":
 		return "has " + odd
 	case equals.MatchString(line):
@@ -234,7 +234,7 @@ func valueCause(value string) string {
 		return ""
 	}
 	const quote = "; put the value in quotes: \""
-	if why := cluster.PlaceholderProblem(value, false); why != "" {
+	if why := input.PlaceholderProblem(value, false); why != "" {
 		return why
 	}
 	switch first := value[0]; {
@@ -264,14 +264,14 @@ var spacesBeforeValue = regexp.MustCompile(`^[\s\p{Z}]*(?:-[\s\p{Z}]+)*(?:[A-Za-
 // plainSpaces replaces no-break and similar spaces by ordinary ones at the beginning of lines, after
 // dashes and after the colon of a key.
 func plainSpaces(text []byte) (plain []byte, changed bool) {
-	if !bytes.ContainsFunc(text, func(r rune) bool { return r >= 0x80 && cluster.Invisible(r) }) {
+	if !bytes.ContainsFunc(text, func(r rune) bool { return r >= 0x80 && input.Invisible(r) }) {
 		return text, false
 	}
 	lines := strings.Split(string(text), "\n")
 	for l := range structureOf(text) {
 		head := spacesBeforeValue.FindString(l.text)
 		fixed := strings.Map(func(r rune) rune {
-			if r >= 0x80 && cluster.Invisible(r) {
+			if r >= 0x80 && input.Invisible(r) {
 				return ' '
 			}
 			return r

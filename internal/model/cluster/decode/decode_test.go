@@ -8,7 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
 // minimal is the shortest spec without a problem.
@@ -24,23 +25,23 @@ func TestDecodeReportsEveryProblemWithPathAndLine(t *testing.T) {
 	const canary = "canary-value-that-must-not-be-printed"
 	for _, tc := range []struct {
 		name, doc string
-		want      cluster.Problems
+		want      input.Problems
 	}{
-		{"empty", "", cluster.Problems{{Reason: "the document is empty"}}},
-		{"only a comment", "# nothing\n", cluster.Problems{{Reason: "the document is empty"}}},
-		{"not a mapping", "- a\n", cluster.Problems{{Line: 1, Reason: "must be a mapping, not a list"}}},
-		{"text", canary, cluster.Problems{{Line: 1, Reason: "must be a mapping, not text"}}},
+		{"empty", "", input.Problems{{Reason: "the document is empty"}}},
+		{"only a comment", "# nothing\n", input.Problems{{Reason: "the document is empty"}}},
+		{"not a mapping", "- a\n", input.Problems{{Line: 1, Reason: "must be a mapping, not a list"}}},
+		{"text", canary, input.Problems{{Line: 1, Reason: "must be a mapping, not text"}}},
 		{
 			"unknown at the top", "kind: Cluster\nsecret: " + canary + "\n",
-			cluster.Problems{{Field: "secret", Line: 2, Reason: "unknown field; known are apiVersion, kind, metadata, spec"}},
+			input.Problems{{Field: "secret", Line: 2, Reason: "unknown field; known are apiVersion, kind, metadata, spec"}},
 		},
 		{
 			"misspelled", "spec:\n  network:\n    adminCIDR: [" + canary + "]\n",
-			cluster.Problems{{Field: "spec.network.adminCIDR", Line: 3, Reason: "unknown field; did you mean adminCIDRs?"}},
+			input.Problems{{Field: "spec.network.adminCIDR", Line: 3, Reason: "unknown field; did you mean adminCIDRs?"}},
 		},
-		{"case counts", "Kind: Cluster\n", cluster.Problems{{Field: "Kind", Line: 1, Reason: "unknown field; did you mean kind?"}}},
+		{"case counts", "Kind: Cluster\n", input.Problems{{Field: "Kind", Line: 1, Reason: "unknown field; did you mean kind?"}}},
 		{"several", "kind: 7\nspec:\n  nodeGroups:\n  - name: a\n    size: 3\n" +
-			"  - name: [b]\n    min: many\n    max: 1.5\n    antiAffinity: 1\n", cluster.Problems{
+			"  - name: [b]\n    min: many\n    max: 1.5\n    antiAffinity: 1\n", input.Problems{
 			{
 				Field: "spec.nodeGroups[0].size", Line: 5,
 				Reason: "unknown field; known are alternatives, antiAffinity, autoscaling, count, diskGiB, extensions, flavor, image, labels, max, min, " +
@@ -51,29 +52,29 @@ func TestDecodeReportsEveryProblemWithPathAndLine(t *testing.T) {
 			{Field: "spec.nodeGroups[1].max", Line: 8, Reason: "must be a whole number, not a number"},
 			{Field: "spec.nodeGroups[1].antiAffinity", Line: 9, Reason: "must be true or false, not a number"},
 		}},
-		{"twice", "metadata:\n  name: a\n  name: b\n", cluster.Problems{{Field: "metadata.name", Line: 3, Reason: "is given twice, first in line 2"}}},
+		{"twice", "metadata:\n  name: a\n  name: b\n", input.Problems{{Field: "metadata.name", Line: 3, Reason: "is given twice, first in line 2"}}},
 		{
 			"label twice", "spec:\n  controlPlane:\n    labels: {a: b, a: c}\n",
-			cluster.Problems{{Field: "spec.controlPlane.labels.a", Line: 3, Reason: "is given twice, first in line 3"}},
+			input.Problems{{Field: "spec.controlPlane.labels.a", Line: 3, Reason: "is given twice, first in line 3"}},
 		},
 		{
 			"body in the wrong place", "spec:\n  manifests: |\n    " + canary + "\n",
-			cluster.Problems{{Field: "spec.manifests", Line: 2, Reason: "must be a list, not text"}},
+			input.Problems{{Field: "spec.manifests", Line: 2, Reason: "must be a list, not text"}},
 		},
-		{"key is a list", "? [a]\n: b\n", cluster.Problems{{Line: 1, Reason: "has a key that is a list; keys are words"}}},
+		{"key is a list", "? [a]\n: b\n", input.Problems{{Line: 1, Reason: "has a key that is a list; keys are words"}}},
 		{
 			"second document", "kind: Cluster\n---\nkind: Cluster\n",
-			cluster.Problems{{Line: 2, Reason: "a second document follows; write it into a file of its own"}},
+			input.Problems{{Line: 2, Reason: "a second document follows; write it into a file of its own"}},
 		},
 		{
 			"merge key brings an unknown field", "spec:\n  cloud: &c {zone: lpg1}\n  talos:\n    <<: *c\n",
-			cluster.Problems{{Field: "spec.talos.zone", Line: 4, Reason: "unknown field; known are base, contract, extensions, patches, schematic, version"}},
+			input.Problems{{Field: "spec.talos.zone", Line: 4, Reason: "unknown field; known are base, contract, extensions, patches, schematic, version"}},
 		},
-		{"too large", strings.Repeat("# x\n", MaxDocument/4+1), cluster.Problems{{Reason: "the document has 1048580 bytes; the limit is 1048576"}}},
+		{"too large", strings.Repeat("# x\n", MaxDocument/4+1), input.Problems{{Reason: "the document has 1048580 bytes; the limit is 1048576"}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			_, _, err := Cluster([]byte(tc.doc))
-			var got cluster.Problems
+			var got input.Problems
 			if !errors.As(err, &got) {
 				t.Fatalf("error is %T (%v), want Problems", err, err)
 			}
@@ -101,7 +102,7 @@ func TestDecodeSyntaxErrorsQuoteNothing(t *testing.T) {
 		"spec: &a [*" + canary + "]\n",
 	} {
 		_, _, err := Cluster([]byte(doc))
-		var got cluster.Problems
+		var got input.Problems
 		if !errors.As(err, &got) || len(got) == 0 {
 			t.Errorf("%q: error is %v, want Problems", doc, err)
 			continue
@@ -122,7 +123,7 @@ func TestDecodeReadsYAMLAndJSONAlike(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p := fromYAML.Validate(); len(p) > 0 {
+	if p := validate.Cluster(fromYAML); len(p) > 0 {
 		t.Fatalf("the minimal spec has problems: %v", p)
 	}
 	if got := pos.Line("spec.network.adminCIDRs[0]"); got != 16 {
@@ -166,11 +167,11 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("spec:\n  a: &a [*a]\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, pos, err := Cluster(data)
-		var problems cluster.Problems
+		var problems input.Problems
 		if err != nil && !errors.As(err, &problems) {
 			t.Fatalf("error is %T, want Problems", err)
 		}
-		if p := c.Validate(); len(pos.Locate(p)) != len(p) {
+		if p := validate.Cluster(c); len(pos.Locate(p)) != len(p) {
 			t.Fatal("locating loses problems")
 		}
 		if n := c.Normalise(); n.Digest() != c.Digest() {

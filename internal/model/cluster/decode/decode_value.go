@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // rule says how a text is read. Without a rule it is a name or a reference, in which confusable
@@ -23,8 +24,8 @@ const (
 )
 
 type decoder struct {
-	problems cluster.Problems
-	lines    cluster.Positions
+	problems input.Problems
+	lines    input.Positions
 	budget   int
 	tooMany  bool
 	// text is the rule of the field that is being read.
@@ -40,14 +41,14 @@ type decoder struct {
 	typos  typoFinder
 }
 
-func newDecoder() *decoder { return &decoder{lines: cluster.Positions{}, budget: maxNodes} }
+func newDecoder() *decoder { return &decoder{lines: input.Positions{}, budget: maxNodes} }
 
-func (d *decoder) at(n *yaml.Node) cluster.Position {
-	return cluster.Position{File: d.files[n], Line: n.Line}
+func (d *decoder) at(n *yaml.Node) input.Position {
+	return input.Position{File: d.files[n], Line: n.Line}
 }
 
 func (d *decoder) fail(path string, n *yaml.Node, format string, args ...any) {
-	d.problems = append(d.problems, cluster.Problem{Field: path, File: d.files[n], Line: n.Line, Reason: fmt.Sprintf(format, args...)})
+	d.problems = append(d.problems, input.Problem{Field: path, File: d.files[n], Line: n.Line, Reason: fmt.Sprintf(format, args...)})
 }
 
 // withinBudget counts a node and reports whether the limit of nodes, with aliases expanded, is kept.
@@ -99,7 +100,7 @@ func (d *decoder) value(path string, n *yaml.Node, out reflect.Value) {
 
 func (d *decoder) structure(path string, n *yaml.Node, out reflect.Value) {
 	if n.Kind != yaml.MappingNode {
-		if taint, ok := out.Addr().Interface().(*cluster.Taint); ok && n.Kind == yaml.ScalarNode && shortTaint(taint, cluster.Trim(n.Value)) {
+		if taint, ok := out.Addr().Interface().(*cluster.Taint); ok && n.Kind == yaml.ScalarNode && shortTaint(taint, input.Trim(n.Value)) {
 			return
 		}
 		d.fail(path, n, "must be a mapping, not %s%s", kindName(n), missingSpace(n))
@@ -115,12 +116,12 @@ func (d *decoder) structure(path string, n *yaml.Node, out reflect.Value) {
 			return
 		}
 		if !d.stored && isLeftOut(v) && slices.Contains(safeguards[out.Type()], key) {
-			d.fail(cluster.JoinField(path, key), k, "has no value; write one, or remove the field")
+			d.fail(input.JoinField(path, key), k, "has no value; write one, or remove the field")
 		} else if field.text == ruleFree && field.value.Kind() == reflect.String && d.typos.isComment(k, v) {
-			d.fail(cluster.JoinField(path, key), k, readAsComment)
+			d.fail(input.JoinField(path, key), k, readAsComment)
 		}
 		d.text = field.text
-		d.value(cluster.JoinField(path, key), v, field.value)
+		d.value(input.JoinField(path, key), v, field.value)
 		d.text = around
 	})
 	if w, ok := out.Addr().Interface().(*cluster.Window); ok {
@@ -135,21 +136,21 @@ func (d *decoder) unknownField(path, key string, k, v *yaml.Node, fields map[str
 	switch {
 	case strings.HasPrefix(key, "//"):
 		d.fail(path, k, "has a comment that begins with //; JSON has no comments, and in YAML they begin with #")
-	case cluster.OddCharacter(key) != "":
-		d.fail(cluster.JoinField(path, key), k, "unknown field: the name has %s", cluster.OddCharacter(key))
+	case input.OddCharacter(key) != "":
+		d.fail(input.JoinField(path, key), k, "unknown field: the name has %s", input.OddCharacter(key))
 	case meant == "" && isEmpty(v):
 		if why := d.whyNotIgnored(path, key, v, fields); why != "" {
-			d.fail(cluster.JoinField(path, key), k, "%s", why)
+			d.fail(input.JoinField(path, key), k, "%s", why)
 		}
 	case path == "" && (key == basesField || key == withoutField) && hasClusterSpec(fields):
 		d.fail(key, k, "%s", basesNeedFile)
 	default:
-		d.fail(cluster.JoinField(path, key), k, "unknown field%s", suggestion(key, fields))
+		d.fail(input.JoinField(path, key), k, "unknown field%s", suggestion(key, fields))
 	}
-	if _, given := d.lines[cluster.JoinField(path, meant)]; meant == "" || given {
+	if _, given := d.lines[input.JoinField(path, meant)]; meant == "" || given {
 		return field{}, false
 	}
-	d.lines[cluster.JoinField(path, meant)] = d.at(k)
+	d.lines[input.JoinField(path, meant)] = d.at(k)
 	return fields[meant], true
 }
 
@@ -175,10 +176,10 @@ func (d *decoder) stringMap(path string, n *yaml.Node, out reflect.Value) {
 	number := out.Type().Elem().Kind() == reflect.Float64
 	d.mapping(path, n, func(key string, k, v *yaml.Node) {
 		value := reflect.New(out.Type().Elem()).Elem()
-		if d.value(cluster.JoinField(path, key), v, value); number && isNull(v) {
-			d.fail(cluster.JoinField(path, key), v, "is empty; write a number, with a point and no comma, for example 0.11")
+		if d.value(input.JoinField(path, key), v, value); number && isNull(v) {
+			d.fail(input.JoinField(path, key), v, "is empty; write a number, with a point and no comma, for example 0.11")
 		} else if d.typos.isComment(k, v) {
-			d.fail(cluster.JoinField(path, key), k, readAsComment)
+			d.fail(input.JoinField(path, key), k, readAsComment)
 		}
 		m.SetMapIndex(reflect.ValueOf(key).Convert(out.Type().Key()), value)
 	})
@@ -203,21 +204,22 @@ func (d *decoder) mapping(path string, n *yaml.Node, f func(key string, k, v *ya
 			merged = append(merged, v)
 			continue
 		}
-		key := cluster.Trim(k.Value)
+		key := input.Trim(k.Value)
 		if name, _, joined := strings.Cut(key, ":"); joined && !d.stored && isNull(v) && !isLeftOut(v) { // a tool has converted {a:b}
-			d.fail(cluster.JoinField(path, name), k, `has its value in its name; was a space missing after the colon? If the name is right, write "" as its value`)
+			d.fail(input.JoinField(path, name), k,
+				`has its value in its name; was a space missing after the colon? If the name is right, write "" as its value`)
 			continue
 		}
 		if first, ok := seen[key]; ok {
-			d.fail(cluster.JoinField(path, key), k, givenTwice, first)
+			d.fail(input.JoinField(path, key), k, givenTwice, first)
 			continue
 		}
 		seen[key] = k.Line
-		d.lines[cluster.JoinField(path, key)] = d.at(k)
+		d.lines[input.JoinField(path, key)] = d.at(k)
 		own = append(own, k, v)
 	}
 	for i := 0; i < len(own); i += 2 {
-		f(cluster.Trim(own[i].Value), own[i], own[i+1])
+		f(input.Trim(own[i].Value), own[i], own[i+1])
 	}
 	for _, m := range merged {
 		d.merge(path, m, seen, f)
@@ -250,14 +252,14 @@ func (d *decoder) merge(path string, from *yaml.Node, seen map[string]int, f fun
 			further = append(further, v)
 			continue
 		}
-		key := cluster.Trim(k.Value)
+		key := input.Trim(k.Value)
 		if _, ok := seen[key]; ok || k.Kind != yaml.ScalarNode {
 			continue
 		}
 		seen[key] = k.Line
 		here := *k
 		here.Line = line // the line of the merge key: the value may be valid where it is defined
-		d.lines[cluster.JoinField(path, key)] = cluster.Position{Line: line}
+		d.lines[input.JoinField(path, key)] = input.Position{Line: line}
 		f(key, &here, v)
 	}
 	for _, m := range further {
@@ -276,7 +278,7 @@ func (d *decoder) list(path string, n *yaml.Node, out reflect.Value) {
 	}
 	s := reflect.MakeSlice(out.Type(), len(n.Content), len(n.Content))
 	for i, item := range n.Content {
-		d.value(cluster.Indexed(path, i), item, s.Index(i))
+		d.value(input.Indexed(path, i), item, s.Index(i))
 	}
 	out.Set(s)
 }

@@ -11,14 +11,14 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // ContentDigest returns a digest of the content of a manifest or config patch. Comments, the order of
 // keys, quotes, indentation and empty documents do not change it. Numbers count as they are written,
 // since a field for text may tell 1.10 from 1.1. ok is false when the document is not YAML, or has an Expansion.
 func ContentDigest(body []byte) (digest string, ok bool) {
-	text, bad := cluster.StoredText(body)
+	text, bad := input.StoredText(body)
 	if bad != nil {
 		return "", false
 	}

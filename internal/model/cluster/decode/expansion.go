@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // The limits on how far YAML grows when it is decoded and written again. Those of the libraries do not suffice: they count no bytes, and
@@ -25,7 +25,7 @@ const (
 
 // Expansion returns why a YAML or JSON text must not be given to a library that decodes it, or nil. It expands nothing, so its time and
 // memory are linear in the text. The problem has field and line, but no value. What is not YAML has none: the library reports that.
-func Expansion(text []byte) *cluster.Problem { return new(ExpansionLimiter).Text(text) }
+func Expansion(text []byte) *input.Problem { return new(ExpansionLimiter).Text(text) }
 
 // ExpansionLimiter is Expansion for several documents that are in memory together, and so share the limits. Its zero value is ready.
 type ExpansionLimiter struct {
@@ -40,7 +40,7 @@ type ExpansionLimiter struct {
 type extent struct{ nodes, bytes, depth, paths int }
 
 // Text adds all documents of a text.
-func (m *ExpansionLimiter) Text(text []byte) *cluster.Problem {
+func (m *ExpansionLimiter) Text(text []byte) *input.Problem {
 	for dec := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
 		if dec.Decode(&doc) != nil {
@@ -53,7 +53,7 @@ func (m *ExpansionLimiter) Text(text []byte) *cluster.Problem {
 }
 
 // Node adds a parsed document.
-func (m *ExpansionLimiter) Node(doc *yaml.Node) *cluster.Problem {
+func (m *ExpansionLimiter) Node(doc *yaml.Node) *input.Problem {
 	if m.anchors == nil {
 		m.anchors = map[*yaml.Node]extent{}
 	}
@@ -71,7 +71,7 @@ type step struct {
 	index  int
 }
 
-func (m *ExpansionLimiter) measure(n *yaml.Node, path []step) (extent, *cluster.Problem) {
+func (m *ExpansionLimiter) measure(n *yaml.Node, path []step) (extent, *input.Problem) {
 	size, ended := extent{nodes: 1, bytes: len(n.Value) + len(n.Tag)}, true
 	if n.Kind == yaml.AliasNode {
 		size, ended = m.anchors[n.Alias]
@@ -108,14 +108,14 @@ func (m *ExpansionLimiter) measure(n *yaml.Node, path []step) (extent, *cluster.
 	return size, nil
 }
 
-func problemAt(n *yaml.Node, path []step, reason string) *cluster.Problem {
+func problemAt(n *yaml.Node, path []step, reason string) *input.Problem {
 	field := ""
 	for _, s := range path[:min(len(path), pathDepth)] {
 		if s.parent.Kind == yaml.SequenceNode {
-			field = cluster.Indexed(field, s.index)
+			field = input.Indexed(field, s.index)
 		} else if key := s.parent.Content[s.index-s.index%2]; key.Kind == yaml.ScalarNode {
-			field = cluster.JoinField(field, key.Value)
+			field = input.JoinField(field, key.Value)
 		}
 	}
-	return &cluster.Problem{Field: field, Line: n.Line, Reason: reason}
+	return &input.Problem{Field: field, Line: n.Line, Reason: reason}
 }

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 const decryptIt = "which Ichor does not decrypt; give it decrypted, and keep secrets out of Git with references in spec.secrets"
@@ -37,7 +37,7 @@ var (
 // ForeignFile returns why a file stands for content that only another tool can produce: it is encrypted, or a pointer. Ichor would
 // take the ciphertext for that content. It is empty for other files, and quotes only keys.
 func ForeignFile(data []byte) string {
-	text, bad := cluster.Text(data)
+	text, bad := input.Text(data)
 	if bad != nil {
 		text = data
 	}
@@ -98,7 +98,7 @@ func encryptedValue(path string, n *yaml.Node) (at, tool string) {
 	for i, child := range n.Content {
 		below := path
 		if n.Kind == yaml.MappingNode && i%2 == 1 {
-			below = cluster.JoinField(path, n.Content[i-1].Value)
+			below = input.JoinField(path, n.Content[i-1].Value)
 		}
 		if at, tool = encryptedValue(below, child); tool != "" {
 			return at, tool

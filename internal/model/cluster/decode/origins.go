@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // Origin is a value of a spec with the place where it is written.
@@ -72,24 +73,24 @@ func walkFields(v reflect.Value, indexed, named string, visit func(v reflect.Val
 	case v.Kind() == reflect.Struct:
 		for _, f := range reflect.VisibleFields(v.Type()) {
 			if key, _, _ := strings.Cut(f.Tag.Get("json"), ","); key != "" && key != "-" {
-				walkFields(v.FieldByIndex(f.Index), cluster.JoinField(indexed, key), cluster.JoinField(named, key), visit)
+				walkFields(v.FieldByIndex(f.Index), input.JoinField(indexed, key), input.JoinField(named, key), visit)
 			}
 		}
 	case v.Kind() == reflect.Map:
 		for _, key := range slices.SortedFunc(v.Seq(), func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) }) {
-			walkFields(v.MapIndex(key), cluster.JoinField(indexed, key.String()), cluster.JoinField(named, key.String()), visit)
+			walkFields(v.MapIndex(key), input.JoinField(indexed, key.String()), input.JoinField(named, key.String()), visit)
 		}
 	case hasMembers(v):
 		seen := map[string]bool{}
 		for i := range v.Len() {
-			item, inner := v.Index(i), cluster.Indexed(named, i)
+			item, inner := v.Index(i), input.Indexed(named, i)
 			if nameOf := itemNames[item.Type()]; nameOf != nil {
 				fields := fieldsOf(item)
 				if name := nameOf(func(key string) string { return fields[key].value.String() }); plainName.MatchString(name) && !seen[name] {
 					inner, seen[name] = named+"["+name+"]", true
 				}
 			}
-			walkFields(item, cluster.Indexed(indexed, i), inner, visit)
+			walkFields(item, input.Indexed(indexed, i), inner, visit)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // mostTypos limits the typos of a free-form document, since one mistake may be in every line.
@@ -18,8 +19,8 @@ const mostTypos = 20
 // Typos finds typing errors that are valid YAML and lose a value, such as {replicas:3}, in a patch, a manifest or the values of a chart.
 // doubtful has those that are no reason to refuse it: vendors publish manifests with repeated keys and odd texts, which their users cannot
 // correct, and a comment may say anything. The problems have paths and lines, but no values. What is not YAML has none.
-func Typos(s cluster.NamedSource, body []byte) (lost, doubtful cluster.Problems) {
-	text, bad := cluster.Text(body)
+func Typos(s cluster.NamedSource, body []byte) (lost, doubtful input.Problems) {
+	text, bad := input.Text(body)
 	if bad != nil {
 		return nil, nil
 	}
@@ -53,7 +54,7 @@ type typoFinder struct {
 	lines [][]rune
 	nodes int
 	// misread is what YAML takes for something else, and likely what only may be meant otherwise.
-	misread, repeated, likely cluster.Problems
+	misread, repeated, likely input.Problems
 }
 
 // walk follows no alias. It removes keys without a colon from the tree: they may be secrets, which later problems would have in their paths.
@@ -66,9 +67,9 @@ func (f *typoFinder) walk(path string, n *yaml.Node) {
 		f.guessItems(path, n)
 		for i, item := range n.Content {
 			if f.swallowsItem(item) {
-				f.add(cluster.Indexed(path, i), item.Line+1, "continues with the next item, which is indented too far; put the dashes below each other")
+				f.add(input.Indexed(path, i), item.Line+1, "continues with the next item, which is indented too far; put the dashes below each other")
 			}
-			f.walk(cluster.Indexed(path, i), item)
+			f.walk(input.Indexed(path, i), item)
 		}
 	case yaml.ScalarNode:
 		if typed := f.from(n, 0); len(typed) > 2 && string(typed[:2]) == "! " && !strings.ContainsRune(`"'|>`, typed[2]) {
@@ -86,7 +87,7 @@ func (f *typoFinder) onlyMark(n *yaml.Node) bool {
 }
 
 func (f *typoFinder) add(path string, line int, reason string) {
-	f.misread = append(f.misread, cluster.Problem{Field: path, Line: line, Reason: reason})
+	f.misread = append(f.misread, input.Problem{Field: path, Line: line, Reason: reason})
 }
 
 func (f *typoFinder) mapping(path string, n *yaml.Node) {
@@ -105,13 +106,13 @@ func (f *typoFinder) mapping(path string, n *yaml.Node) {
 			f.walk(path, v)
 			continue
 		}
-		field := cluster.JoinField(path, cluster.Trim(k.Value))
+		field := input.JoinField(path, input.Trim(k.Value))
 		if f.isTwoLines(k) {
 			field = path
 		}
 		if first, twice := seen[k.Value]; twice {
 			f.repeated = append(f.repeated,
-				cluster.Problem{Field: field, Line: k.Line, Reason: fmt.Sprintf(givenTwice+"; only the last counts, so remove one", first)})
+				input.Problem{Field: field, Line: k.Line, Reason: fmt.Sprintf(givenTwice+"; only the last counts, so remove one", first)})
 		} else {
 			seen[k.Value] = k.Line
 		}
@@ -175,11 +176,11 @@ var joinedPair = regexp.MustCompile(`^([A-Za-z][-\w./]*) *([:= ])`)
 
 // bareKey names the likely typo behind a key without a colon, which follows some keys and values.
 func bareKey(path, key string, before []*yaml.Node) (field, why string) {
-	if odd := cluster.OddCharacter(key); odd != "" {
+	if odd := input.OddCharacter(key); odd != "" {
 		return path, "has " + odd
 	}
 	if m := joinedPair.FindStringSubmatch(key); m != nil {
-		return cluster.JoinField(path, m[1]), map[string]string{
+		return input.JoinField(path, m[1]), map[string]string{
 			":": "a space is missing after the colon",
 			"=": "has = between name and value; write a colon and a space",
 			" ": "a colon is missing after the name; or, if the comma before it is part of a value, put that value in quotes",
@@ -188,7 +189,7 @@ func bareKey(path, key string, before []*yaml.Node) (field, why string) {
 	if len(before) == 0 {
 		return path, `begins with a word that has no colon; write NAME: VALUE, or NAME: "" for an empty value`
 	}
-	field = cluster.JoinField(path, cluster.Trim(before[len(before)-2].Value))
+	field = input.JoinField(path, input.Trim(before[len(before)-2].Value))
 	if digits.MatchString(strings.TrimPrefix(before[len(before)-1].Value, "-")) && strings.IndexAny(key, "0123456789") == 0 {
 		return field, "has a comma, which ends the number; write a decimal point, and no separator of thousands"
 	}

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 const (
@@ -36,12 +36,12 @@ var (
 )
 
 func (f *typoFinder) guess(path string, line int, reason string) {
-	f.likely = append(f.likely, cluster.Problem{Field: path, Line: line, Reason: reason})
+	f.likely = append(f.likely, input.Problem{Field: path, Line: line, Reason: reason})
 }
 
 // guessValue finds values that a decoder would have refused by their type.
 func (f *typoFinder) guessValue(path string, k, v *yaml.Node) {
-	switch field := cluster.JoinField(path, cluster.Trim(k.Value)); {
+	switch field := input.JoinField(path, input.Trim(k.Value)); {
 	case !f.untyped:
 	case f.isTwoLines(k):
 		f.guess(path, k.Line, readAsOneLine)
@@ -91,9 +91,9 @@ func (f *typoFinder) guessItems(path string, list *yaml.Node) {
 		switch m := namedText.FindStringSubmatch(item.Value); {
 		case item.Style != 0:
 		case strings.Contains(item.Value, "  - "):
-			f.guess(cluster.Indexed(path, i), item.Line, readAsOneLine)
+			f.guess(input.Indexed(path, i), item.Line, readAsOneLine)
 		case m != nil && (keys[m[1]] || usualPair.MatchString(item.Value)) && !ofTexts.MatchString(path):
-			f.guess(cluster.Indexed(path, i), item.Line, readAsPair)
+			f.guess(input.Indexed(path, i), item.Line, readAsPair)
 		}
 	}
 }
@@ -106,7 +106,7 @@ func (f *typoFinder) guessMerged(path string, from *yaml.Node, above map[string]
 	for _, one := range append([]*yaml.Node{from}, from.Content...) {
 		for i := 0; one.Alias != nil && one.Alias.Kind == yaml.MappingNode && i < len(one.Alias.Content); i += 2 {
 			if key := one.Alias.Content[i].Value; above[key] > 0 {
-				f.guess(cluster.JoinField(path, key), above[key], "is replaced by the merge key (<<) below it; move that to the top of the mapping")
+				f.guess(input.JoinField(path, key), above[key], "is replaced by the merge key (<<) below it; move that to the top of the mapping")
 			}
 		}
 	}
@@ -123,7 +123,7 @@ var (
 
 // joinedLines finds lines that have lost the line break before them, and have become the end of a comment. They are known by their
 // indentation or, without one, by the names in top. saysMore reports whether the text is valid, and has more values, when split there.
-func joinedLines(text []byte, top []string, saysMore func(split []byte) bool) (out cluster.Problems) {
+func joinedLines(text []byte, top []string, saysMore func(split []byte) bool) (out input.Problems) {
 	if json.Valid(text) {
 		return nil
 	}
@@ -139,7 +139,7 @@ func joinedLines(text []byte, top []string, saysMore func(split []byte) bool) (o
 				return out
 			}
 			if i += end - len(line) + at; saysMore(slices.Concat(text[:i], []byte("\n"), text[i:])) {
-				out = append(out, cluster.Problem{Line: number, Reason: "has a setting at the end of a comment, where it has no effect; " +
+				out = append(out, input.Problem{Line: number, Reason: "has a setting at the end of a comment, where it has no effect; " +
 					"begin a new line before it, or write # before it if it is meant as a comment"})
 				break
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
@@ -63,7 +64,7 @@ type SupportStatus struct {
 }
 
 // SupportStatusOf decides whether a cluster is behind. from is empty if no source follows it. Only a ready cluster has such a status.
-func SupportStatusOf(rec cluster.Record, from gitops.Following, talos cluster.TalosReleases, now time.Time) SupportStatus {
+func SupportStatusOf(rec cluster.Record, from gitops.Following, talos live.TalosReleases, now time.Time) SupportStatus {
 	var s SupportStatus
 	if rec.Phase != cluster.PhaseReady {
 		return s
@@ -99,7 +100,7 @@ func (s *SupportStatus) compareSpec(rec cluster.Record, from gitops.Following) {
 
 // compareTalos relies on Talos' support matrix: the community support of a minor ends with the release of the next one. An old list
 // still proves that a newer release exists.
-func (s *SupportStatus) compareTalos(version string, known cluster.TalosReleases, now time.Time) {
+func (s *SupportStatus) compareTalos(version string, known live.TalosReleases, now time.Time) {
 	s.TalosSupport = SupportUnknown
 	own, ok := cluster.ParseVersion(version)
 	if !ok {

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
@@ -20,7 +21,7 @@ import (
 type supportCase struct {
 	rec   cluster.Record
 	from  gitops.Following
-	talos cluster.TalosReleases
+	talos live.TalosReleases
 	now   time.Time
 }
 
@@ -32,7 +33,7 @@ func upToDate() supportCase {
 			Pinned: cluster.Pinned{TalosVersion: "v1.14.1", KubernetesVersion: outdated.NewestKubernetes(35)},
 		},
 		from:  gitops.Following{Cluster: gitops.FollowedCluster{File: "a.yaml", State: gitops.FollowApplied, Digest: "1", Applied: "1"}},
-		talos: cluster.TalosReleases{Versions: []string{"v1.13.5", "v1.13.10", "v1.14.0", "v1.14.1", "v1.15.0-beta.0"}, Read: now},
+		talos: live.TalosReleases{Versions: []string{"v1.13.5", "v1.13.10", "v1.14.0", "v1.14.1", "v1.15.0-beta.0"}, Read: now},
 		now:   now,
 	}
 }
@@ -77,7 +78,7 @@ func TestSupportStatus(t *testing.T) {
 		{"a beta", func(c *supportCase) { c.rec.Pinned.TalosVersion = "v1.14.0-beta.1" }, fine, []string{
 			"talos-patch: Talos v1.14.0-beta.1 has the newer patch v1.14.1",
 		}},
-		{"no list", func(c *supportCase) { c.talos = cluster.TalosReleases{} }, "unknown supported", []string{
+		{"no list", func(c *supportCase) { c.talos = live.TalosReleases{} }, "unknown supported", []string{
 			"? the releases of Talos: no worker has read them from the Image Factory yet",
 		}},
 		{"old patch", func(c *supportCase) { c.rec.Pinned.KubernetesVersion = "v1.35.2" }, fine, []string{
@@ -138,7 +139,7 @@ func TestBehindIsToldOnce(t *testing.T) {
 			c.now = c.now.Add(time.Duration(rapid.IntRange(1, 1000).Draw(t, "hours")) * time.Hour)
 			if rapid.Bool().Draw(t, "release") {
 				next := fmt.Sprintf("v1.%d.%d", rapid.IntRange(14, 16).Draw(t, "line"), len(c.talos.Versions))
-				c.talos = cluster.TalosReleases{Versions: append(c.talos.Versions, next), Read: c.now}
+				c.talos = live.TalosReleases{Versions: append(c.talos.Versions, next), Read: c.now}
 			}
 			s := c.standing()
 			for _, l := range last.Behind {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -31,7 +32,7 @@ func WrongInstaller(machine, installer, version string) string {
 func (c Candidate) LosesImage(group cluster.Pinned) string {
 	name, runs := c.Entry.Name, c.Hardware.Schematic
 	gets := group.WithImage(c.Entry.Schematic, c.Entry.Installer).Schematic
-	switch installed := slices.ContainsFunc(c.Hardware.Disks, func(d cluster.Disk) bool { return d.System }); {
+	switch installed := slices.ContainsFunc(c.Hardware.Disks, func(d live.Disk) bool { return d.System }); {
 	case gets == "" || gets == runs || gets == cluster.CustomSchematic || runs == cluster.PlainSchematic:
 	case runs != "":
 		return fmt.Sprintf("%s runs the schematic %.12s and gets %.12s, which may lack its extensions, kernel arguments or overlay; to keep them, %s",

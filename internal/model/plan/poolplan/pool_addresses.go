@@ -7,13 +7,14 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
 // lacksBondMember finds a member of the entry's bond that the machine does not have. Talos would make the bond without it.
 func (c Candidate) lacksBondMember() string {
 	for _, mac := range c.Entry.BondMACs {
-		if !slices.ContainsFunc(c.Hardware.Links, func(l cluster.Link) bool { return l.MAC == mac }) {
+		if !slices.ContainsFunc(c.Hardware.Links, func(l live.Link) bool { return l.MAC == mac }) {
 			return fmt.Sprintf("it has no link with the MAC address %s; correct bondMACs in its entry", mac)
 		}
 	}

@@ -7,17 +7,18 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // InstallCandidates are the disks on which Talos may be installed unless an entry names another.
-func InstallCandidates(h cluster.Hardware) []cluster.Disk {
-	return slices.DeleteFunc(slices.Clone(h.Disks), func(d cluster.Disk) bool { return d.ReadOnly || d.USB })
+func InstallCandidates(h live.Hardware) []live.Disk {
+	return slices.DeleteFunc(slices.Clone(h.Disks), func(d live.Disk) bool { return d.ReadOnly || d.USB })
 }
 
 // SystemDisk returns the disk of a machine that has Talos or gets it, or why there is none. Talos itself takes the first disk that
 // matches and overwrites it, so exactly one must match, and it must be blank. erased is Claim.Erased.
-func SystemDisk(m cluster.PoolMachine, h cluster.Hardware, erased string) (cluster.Disk, string) {
-	installed := slices.DeleteFunc(slices.Clone(h.Disks), func(d cluster.Disk) bool { return !d.System })
+func SystemDisk(m cluster.PoolMachine, h live.Hardware, erased string) (live.Disk, string) {
+	installed := slices.DeleteFunc(slices.Clone(h.Disks), func(d live.Disk) bool { return !d.System })
 	found := InstallCandidates(h)
 	switch {
 	case m.Disk != "":
@@ -26,7 +27,7 @@ func SystemDisk(m cluster.PoolMachine, h cluster.Hardware, erased string) (clust
 		found = installed
 	}
 	if why := oneDisk(m, h, found, installed); why != "" {
-		return cluster.Disk{}, why
+		return live.Disk{}, why
 	}
 	d := found[0]
 	id := h.DiskID(d)
@@ -47,13 +48,13 @@ func SystemDisk(m cluster.PoolMachine, h cluster.Hardware, erased string) (clust
 }
 
 // oneDisk returns why the disks that were found for an entry are not one that Talos would use.
-func oneDisk(m cluster.PoolMachine, h cluster.Hardware, found, installed []cluster.Disk) string {
+func oneDisk(m cluster.PoolMachine, h live.Hardware, found, installed []live.Disk) string {
 	switch {
 	case len(installed) > 1:
 		return "Talos is installed on several of its disks, and may use any: " + DescribeDisks(h, installed) + "; wipe all but one"
 	case len(found) == 0 && m.Disk != "":
 		why := fmt.Sprintf("it has no disk %q, only %s", m.Disk, DescribeDisks(h, h.Disks))
-		blank := slices.DeleteFunc(InstallCandidates(h), func(d cluster.Disk) bool { return len(d.Contents) > 0 || h.DiskID(d) == "" })
+		blank := slices.DeleteFunc(InstallCandidates(h), func(d live.Disk) bool { return len(d.Contents) > 0 || h.DiskID(d) == "" })
 		if len(blank) == 1 && len(installed) == 0 {
 			why += "; if the blank one is its new system disk, " + string(remedy.SetInPool(m.Name, "disk", h.DiskID(blank[0])))
 		}
@@ -61,7 +62,7 @@ func oneDisk(m cluster.PoolMachine, h cluster.Hardware, found, installed []clust
 	case len(found) == 0:
 		return "it has no writable disk, except on USB; its disks: " + DescribeDisks(h, h.Disks)
 	case len(found) > 1:
-		blank := max(0, slices.IndexFunc(found, func(d cluster.Disk) bool { return len(d.Contents) == 0 && h.DiskID(d) != "" }))
+		blank := max(0, slices.IndexFunc(found, func(d live.Disk) bool { return len(d.Contents) == 0 && h.DiskID(d) != "" }))
 		return fmt.Sprintf("Talos could be installed on %s; choose one, for example: %s",
 			DescribeDisks(h, found), remedy.SetInPool(m.Name, "disk", h.DiskID(found[blank])))
 	case len(installed) == 1 && !found[0].System:
@@ -72,7 +73,7 @@ func oneDisk(m cluster.PoolMachine, h cluster.Hardware, found, installed []clust
 }
 
 // DescribeDisks lists disks for people.
-func DescribeDisks(h cluster.Hardware, disks []cluster.Disk) string {
+func DescribeDisks(h live.Hardware, disks []live.Disk) string {
 	if len(disks) == 0 {
 		return "none"
 	}
@@ -88,7 +89,7 @@ func DescribeDisks(h cluster.Hardware, disks []cluster.Disk) string {
 }
 
 // DiskSize returns the size of a disk in the decimal units of its label.
-func DiskSize(d cluster.Disk) string {
+func DiskSize(d live.Disk) string {
 	if d.Bytes < 1e9 {
 		return fmt.Sprintf("%d MB", d.Bytes/1e6)
 	}
@@ -97,8 +98,8 @@ func DiskSize(d cluster.Disk) string {
 
 // dataDisks are the writable disks that are not blank, and the system disk if it has partitions beside Talos' own. USB drives count, except
 // for Talos' ISO.
-func dataDisks(h cluster.Hardware, system cluster.Disk) []cluster.Disk {
-	return slices.DeleteFunc(slices.Clone(h.Disks), func(d cluster.Disk) bool {
+func dataDisks(h live.Hardware, system live.Disk) []live.Disk {
+	return slices.DeleteFunc(slices.Clone(h.Disks), func(d live.Disk) bool {
 		if d.Device == system.Device {
 			return len(d.DataPartitions) == 0
 		}

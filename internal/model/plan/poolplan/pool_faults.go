@@ -7,23 +7,24 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 )
 
 // MachineFaults judges what a node of a pool reports. The entry is zero if the pool lacks it.
-func MachineFaults(rec cluster.Record, c Candidate) (out []cluster.MachineFault) {
+func MachineFaults(rec cluster.Record, c Candidate) (out []live.MachineFault) {
 	if f := boardFault(rec, c); f.Kind != "" {
 		out = append(out, f)
 	}
 	for _, v := range c.Hardware.Failed {
-		f := cluster.MachineFault{
-			Node: c.Claim.Name, MachineID: c.Claim.Use.MachineID, Kind: cluster.FaultVolume, Volume: v.ID,
+		f := live.MachineFault{
+			Node: c.Claim.Name, MachineID: c.Claim.Use.MachineID, Kind: live.FaultVolume, Volume: v.ID,
 			What: fmt.Sprintf("its volume %s is not usable: %s", v.ID, v.Error),
 			Do:   "check its disk and its patch; see: " + remedy.VolumeStatus(c.Address, v.ID),
 		}
 		switch {
 		case !v.Located:
-			f.Kind = cluster.FaultNoDisk
+			f.Kind = live.FaultNoDisk
 		case v.Undecrypted:
 			// The name of a device may change with a boot, and this text is stored and sent.
 			f.Do = "to keep its data, bring back what its key needs (the key server, the system disk for lockToState, the mainboard for nodeID and tpm); " +
@@ -36,9 +37,9 @@ func MachineFaults(rec cluster.Record, c Candidate) (out []cluster.MachineFault)
 }
 
 // boardFault returns what is left to do after a new mainboard or network card. It has no kind if there is nothing.
-func boardFault(rec cluster.Record, c Candidate) cluster.MachineFault {
+func boardFault(rec cluster.Record, c Candidate) live.MachineFault {
 	const keepPatch = "add that patch to its entry, or the next apply undoes it; "
-	f, apply := cluster.MachineFault{Node: c.Claim.Name, MachineID: c.Claim.Use.MachineID}, "run: "+remedy.ApplyEdited(remedy.File)
+	f, apply := live.MachineFault{Node: c.Claim.Name, MachineID: c.Claim.Use.MachineID}, "run: "+remedy.ApplyEdited(remedy.File)
 	var what []string
 	var correct remedy.Remedy
 	if c.Entry.Name != "" && !c.Hardware.Is(c.Claim.Identity) && !c.Hardware.Is(c.Entry.Identity()) {
@@ -47,7 +48,7 @@ func boardFault(rec cluster.Record, c Candidate) cluster.MachineFault {
 		if c.Claim.Use.Role == cluster.RoleControlPlane && rec.Spec.Endpoint.VIP != "" && !c.Hardware.LacksVIPLink {
 			correct += "if you have moved its virtual IP address by hand, " + keepPatch
 		}
-		f.Kind, f.Do = cluster.FaultIdentity, correct+apply
+		f.Kind, f.Do = live.FaultIdentity, correct+apply
 	}
 	subnet, _ := netip.ParsePrefix(rec.Spec.Network.CIDR) // the spec is valid
 	if link, _, ok := c.Hardware.LinkIn(subnet); ok && c.Hardware.LacksVIPLink && rec.Spec.Endpoint.VIP != "" {
@@ -55,7 +56,7 @@ func boardFault(rec cluster.Record, c Candidate) cluster.MachineFault {
 		byHand := "run: " + remedy.MoveVIP(c.Address, rec.Spec.Endpoint.VIP, link.Name) + "; " + keepPatch + apply // apply and replace need the endpoint
 		name := rec.UniqueName(c.Claim.Use.Group, cluster.NodeAddress{Name: f.Node, MachineID: f.MachineID})
 		reinstall := "reinstall it: " + remedy.Replace(rec.Ref.Name, name) + "; or, also while the endpoint does not answer, " + byHand
-		switch f.Kind = cluster.FaultVIP; {
+		switch f.Kind = live.FaultVIP; {
 		case len(rec.ControlPlanes) == 1:
 			f.Do = correct + byHand
 		case correct != "":
@@ -69,8 +70,8 @@ func boardFault(rec cluster.Record, c Candidate) cluster.MachineFault {
 }
 
 // FaultDrift shows a fault as a difference from the record.
-func FaultDrift(f cluster.MachineFault) driftplan.Difference {
+func FaultDrift(f live.MachineFault) driftplan.Difference {
 	return driftplan.Difference{
-		Where: "node " + f.Node, What: f.What, Remedy: f.Do, Tolerated: f.Kind != cluster.FaultVolume, Watched: f.Kind != cluster.FaultNoDisk,
+		Where: "node " + f.Node, What: f.What, Remedy: f.Do, Tolerated: f.Kind != live.FaultVolume, Watched: f.Kind != live.FaultNoDisk,
 	}
 }

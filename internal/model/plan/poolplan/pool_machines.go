@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // FingerprintLife is how long Talos keeps the certificate of its maintenance mode at most (secrets.APIController).
@@ -23,7 +24,7 @@ const MetalPlatform = "metal"
 type Candidate struct {
 	Entry    cluster.PoolMachine
 	Claim    cluster.Claim
-	Hardware cluster.Hardware
+	Hardware live.Hardware
 	// Address is where it has answered.
 	Address string
 }
@@ -49,7 +50,7 @@ func (c Candidate) Unfit(t Requester, now time.Time) string {
 	// Talos adds disk.transport != "" to machine.install.diskSelector (InstallConfig.DiskMatchExpression).
 	if contract, ok := cluster.ParseVersion(t.Pinned.Contract); ok && contract.Minor < 14 && disk.NoTransport && !disk.System {
 		return fmt.Sprintf("Talos does not know how its disk %s is attached, so a config of the contract %s cannot select it; "+
-			"choose another disk, or create the cluster with Talos 1.14 or later", DescribeDisks(c.Hardware, []cluster.Disk{disk}), t.Pinned.Contract)
+			"choose another disk, or create the cluster with Talos 1.14 or later", DescribeDisks(c.Hardware, []live.Disk{disk}), t.Pinned.Contract)
 	}
 	static, _ := netip.ParseAddr(c.Entry.StaticAddress) // an empty one is in no range
 	if _, _, ok := c.Hardware.LinkIn(t.Subnet); !ok && t.Subnet.IsValid() && !t.Subnet.Contains(static) {

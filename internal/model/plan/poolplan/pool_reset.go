@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // Reset is a node that is about to be reset. Its Candidate has what it reports with its config, and the entry is zero if the pool lacks it.
@@ -44,7 +45,7 @@ func (r Reset) Check() cluster.ResetVerdict {
 	}
 	if len(refused) > 0 {
 		keep := "Move the data elsewhere"
-		if slices.ContainsFunc(r.Hardware.Volumes, func(v cluster.Volume) bool { return v.Locked && slices.Contains(ids, v.ID) }) {
+		if slices.ContainsFunc(r.Hardware.Volumes, func(v live.Volume) bool { return v.Locked && slices.Contains(ids, v.ID) }) {
 			keep = "To keep an encrypted volume, first add a key without lockToState to it, and apply that"
 		}
 		why = append(why, fmt.Sprintf("it would lose %s. %s; or accept the loss with: %s",
@@ -60,7 +61,7 @@ func (r Reset) Check() cluster.ResetVerdict {
 }
 
 // lossOf describes a volume whose data does not outlast a reset; empty for others.
-func lossOf(v cluster.Volume) string {
+func lossOf(v live.Volume) string {
 	switch {
 	case v.Swap:
 	case v.Directory:

@@ -10,13 +10,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
 // drawDisks returns a machine whose disks may share or lack identifiers.
-func drawDisks(t *rapid.T) (h cluster.Hardware) {
+func drawDisks(t *rapid.T) (h live.Hardware) {
 	id, rare := rapid.SampledFrom([]string{"", "a", "b", "c"}), rapid.SampledFrom([]bool{false, false, false, true})
 	for i := range rapid.IntRange(0, 3).Draw(t, "disks") {
-		d := cluster.Disk{
+		d := live.Disk{
 			Device: fmt.Sprint("/dev/disk", i), WWID: id.Draw(t, "wwid"), Serial: id.Draw(t, "serial"),
 			USB: rare.Draw(t, "usb"), ReadOnly: rare.Draw(t, "read-only"), System: rare.Draw(t, "system"),
 		}
@@ -39,7 +40,7 @@ func TestOnlyAnIdentifiedDiskIsWritten(t *testing.T) {
 		switch selected := h.DisksWith(h.DiskID(d)); {
 		case len(selected) != 1 || selected[0].Device != d.Device || d.ReadOnly:
 			t.Errorf("%s is taken, and its identifier selects %v", d.Device, selected)
-		case slices.ContainsFunc(h.Disks, func(o cluster.Disk) bool { return o.System && o.Device != d.Device }):
+		case slices.ContainsFunc(h.Disks, func(o live.Disk) bool { return o.System && o.Device != d.Device }):
 			t.Errorf("%s is taken, and Talos would use another disk", d.Device)
 		case m.Disk != "" && !slices.Contains(d.IDs(), m.Disk):
 			t.Errorf("%s is taken, and the entry names another disk", d.Device)
@@ -53,7 +54,7 @@ func TestOnlyAnIdentifiedDiskIsWritten(t *testing.T) {
 }
 
 func TestTheProposedDiskHasAnIdentifier(t *testing.T) {
-	h := cluster.Hardware{Disks: []cluster.Disk{{Device: "/dev/md0", Bytes: 256 << 20}, {Device: "/dev/sda", Serial: "A"}}}
+	h := live.Hardware{Disks: []live.Disk{{Device: "/dev/md0", Bytes: 256 << 20}, {Device: "/dev/sda", Serial: "A"}}}
 	if _, why := SystemDisk(cluster.PoolMachine{Name: "node1"}, h, ""); !strings.Contains(why, `set disk: "serial:A"`) || !strings.Contains(why, "268 MB") {
 		t.Error(why)
 	}
@@ -64,8 +65,8 @@ func TestOlderContractsSelectNoDiskWithoutATransport(t *testing.T) {
 		contract           string
 		installed, refused bool
 	}{{"v1.13", false, true}, {"v1.13", true, false}, {"v1.14", false, false}} {
-		c := Candidate{Address: "10.0.0.11", Hardware: cluster.Hardware{
-			Arch: cluster.DefaultArch, Platform: MetalPlatform, Disks: []cluster.Disk{{Serial: "A", NoTransport: true, System: tt.installed}},
+		c := Candidate{Address: "10.0.0.11", Hardware: live.Hardware{
+			Arch: cluster.DefaultArch, Platform: MetalPlatform, Disks: []live.Disk{{Serial: "A", NoTransport: true, System: tt.installed}},
 		}}
 		if why := c.Unfit(Requester{Pinned: cluster.Pinned{Contract: tt.contract}}, time.Time{}); (why != "") != tt.refused {
 			t.Errorf("%+v: %q", tt, why)

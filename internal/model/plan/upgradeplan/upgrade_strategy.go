@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -55,7 +56,7 @@ func CheckStrategy(s UpgradeStrategy, groups []string) []plan.Refusal {
 	}
 	c.duration("drainTimeout", s.DrainTimeout)
 	c.duration("stable", s.Stable)
-	for _, p := range cluster.CheckGates("gates", s.Gates) {
+	for _, p := range validate.Gates("gates", s.Gates) {
 		c.add(p.Field, "%s", p.Reason)
 	}
 	return c.found

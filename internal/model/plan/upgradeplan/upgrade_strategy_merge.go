@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
 // StrategyOverride is what flags, a strategy file or the input of a workflow say about the strategy of one operation.
@@ -29,7 +30,7 @@ func Complete(s UpgradeStrategy) StrategyOverride {
 func StrategyOf(s cluster.Spec) UpgradeStrategy { return StrategyOverride{}.Over(s, cluster.Record{}) }
 
 // ClearedFields returns StrategyOverride.Cleared for a strategy and the fields of the document that it was read from. A null counts as absent.
-func ClearedFields(s UpgradeStrategy, written cluster.Positions) []string {
+func ClearedFields(s UpgradeStrategy, written input.Positions) []string {
 	text, _ := json.Marshal(s) // it has only texts, numbers and lists
 	set, _ := decode.Into(text, &UpgradeStrategy{})
 	var out []string

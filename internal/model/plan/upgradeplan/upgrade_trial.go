@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
-// WithTrials marks the nodes of a rollout whose change can cut them off. trials names that change by cluster.GroupConfig.Subject.
+// WithTrials marks the nodes of a rollout whose change can cut them off. trials names that change by live.GroupConfig.Subject.
 // One node gets each such change alone and before all others, a worker node if there is one. The first of these also is the canary.
 func WithTrials(items []RolloutNode, trials map[string]string) []RolloutNode {
 	items = slices.Clone(items)
 	for i := range items {
-		items[i].Trial = cmp.Or(trials[cluster.GroupConfig{Node: items[i].Name}.Subject()], trials[items[i].Group])
+		items[i].Trial = cmp.Or(trials[live.GroupConfig{Node: items[i].Name}.Subject()], trials[items[i].Group])
 	}
 	first := slices.IndexFunc(items, func(i RolloutNode) bool { return i.Role != cluster.RoleControlPlane })
 	tries := slices.IndexFunc(items, func(i RolloutNode) bool { return i.Role != cluster.RoleControlPlane && i.Trial != "" })

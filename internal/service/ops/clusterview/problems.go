@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
@@ -125,7 +126,7 @@ func (s ClusterStatus) problemsOfGroups(now time.Time) []report.Problem {
 		}
 		if s.Lifecycle != nil && s.Lifecycle.Running {
 			// The operation may be replacing a member. An alarm may be why it waits.
-			g.Etcd = slices.DeleteFunc(slices.Clone(g.Etcd), func(p cluster.EtcdProblem) bool { return p.Alarm == "" })
+			g.Etcd = slices.DeleteFunc(slices.Clone(g.Etcd), func(p live.EtcdProblem) bool { return p.Alarm == "" })
 		}
 		out = append(out, groupview.OwnProblems(g, planes, s.record, now)...)
 	}

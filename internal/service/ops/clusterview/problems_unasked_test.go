@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -37,7 +38,7 @@ func TestStatusTellsOfAllThatNeedsAPerson(t *testing.T) {
 		want  string
 	}{
 		"a member has left etcd": {
-			planes(func(g *api.GroupStatus) { g.Etcd = []cluster.EtcdProblem{{Node: "demo-cp-aaaa1"}} }),
+			planes(func(g *api.GroupStatus) { g.Etcd = []live.EtcdProblem{{Node: "demo-cp-aaaa1"}} }),
 			"✘ control plane demo-cp-aaaa1 is not a member of etcd\n  → ichor replace demo demo-cp-aaaa1\n",
 		},
 		"a control plane is down": {

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
@@ -55,7 +56,7 @@ func typosIn(s cluster.NamedSource, body []byte) error {
 	}
 	var pool cluster.Pool
 	_, err := decode.Into(body, &pool)
-	found, _ := errors.AsType[cluster.Problems](err)
+	found, _ := errors.AsType[input.Problems](err)
 	for _, m := range pool.Spec.Machines {
 		for i, patch := range m.Patches {
 			if err := typosIn(cluster.NamedSource{}, []byte(patch.Inline)); err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -33,7 +34,7 @@ func settled() ClusterStatus {
 func TestLeftWorkIsNamed(t *testing.T) {
 	held := func(node, holder string, l *runs.Lifecycle) func(*ClusterStatus) {
 		return func(s *ClusterStatus) {
-			s.Groups[1].Holds, s.Groups[1].HoldsSeen, s.Lifecycle = []cluster.LeftHold{{Node: node, Holder: holder, Cordoned: true}}, opstest.At(10), l
+			s.Groups[1].Holds, s.Groups[1].HoldsSeen, s.Lifecycle = []live.LeftHold{{Node: node, Holder: holder, Cordoned: true}}, opstest.At(10), l
 		}
 	}
 	applied := func(started time.Time) *runs.Lifecycle {

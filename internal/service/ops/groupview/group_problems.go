@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -124,8 +125,8 @@ func OwnProblems(s, planes api.GroupStatus, rec cluster.Record, now time.Time) [
 		out = append(out, report.Problem{What: n.What, Do: n.Do})
 	}
 	s.Members = others
-	s.Database = cluster.DatabaseHealth{} // databaseProblems has it
-	s.Unknown = nil                       // they are shown, and left alone
+	s.Database = live.DatabaseHealth{} // databaseProblems has it
+	s.Unknown = nil                    // they are shown, and left alone
 	if !lacks {
 		s.Backoff = nil // what could not be created is not wanted any more
 	}

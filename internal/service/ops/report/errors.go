@@ -11,7 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/process/connect"
 )
 
@@ -185,7 +185,7 @@ func ExitCode(err error) int {
 	var usage BadRequest
 	var stop InterruptedError
 	var ended *RunError
-	var problems cluster.Problems
+	var problems input.Problems
 	var open Unanswered
 	var sent *Failure
 	switch {

@@ -13,6 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/preview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
@@ -62,9 +64,9 @@ type Installation interface {
 
 // Nodes reads from the nodes of a cluster, and from its API server. Package inspect implements it.
 type Nodes interface {
-	Machine(ctx context.Context, address string) (cluster.MachineReport, error)
-	Object(ctx context.Context, node string) (cluster.NodeReport, error)
-	Versions(ctx context.Context) ([]cluster.NodeReport, error)
+	Machine(ctx context.Context, address string) (live.MachineReport, error)
+	Object(ctx context.Context, node string) (live.NodeReport, error)
+	Versions(ctx context.Context) ([]live.NodeReport, error)
 	Log(ctx context.Context, address, service string, lines int) ([]string, error)
 }
 
@@ -178,7 +180,7 @@ func IsLive(rec cluster.Record) bool { return rec.Ref.UID != "" && rec.Phase.Man
 // ValidName refuses what is not the name of a cluster.
 func ValidName(name string) error {
 	probe := cluster.Cluster{Metadata: cluster.Metadata{Name: name}}
-	for _, p := range probe.Validate() {
+	for _, p := range validate.Cluster(probe) {
 		if p.Field == "metadata.name" {
 			return report.BadRequest{Err: fmt.Errorf("the cluster name %s", p.Reason)}
 		}

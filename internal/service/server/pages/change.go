@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/preview"
@@ -21,7 +22,7 @@ type Change struct {
 	Change ops.Change
 	Status clusterview.ClusterStatus
 	// Versions are those of the nodes during a change, unless VersionsUnread says why they are not known.
-	Versions       []cluster.NodeReport
+	Versions       []live.NodeReport
 	VersionsUnread string
 	// ReadsDiffs says that the person may see what changes inside documents.
 	ReadsDiffs bool

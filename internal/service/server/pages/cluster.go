@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 	"github.com/ichor-project/ichor/internal/people/audit"
@@ -29,7 +30,7 @@ type Cluster struct {
 	// BackupsUnread, DriftUnread and TrailUnread say why a part is not known.
 	BackupsUnread, DriftUnread, TrailUnread string
 	// Versions are those of the nodes during a change, if they are known.
-	Versions []cluster.NodeReport
+	Versions []live.NodeReport
 	// Sources has the one that follows the cluster, if that could be read.
 	Sources []Followed
 	// Server is the URL for ichor login. SeesAccess says that the person may see who has access, and GetsKubeconfig that they may use kubectl.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/preview"
 	"github.com/ichor-project/ichor/internal/service/ops"
 )
@@ -30,8 +30,8 @@ type diffLine struct {
 }
 
 var objectChanges = map[string]string{
-	cluster.ChangeCreated: "new", cluster.ChangeDeleted: "removed from the manifests",
-	cluster.ChangeLeft: "removed from the manifests, and stays in the cluster",
+	live.ChangeCreated: "new", live.ChangeDeleted: "removed from the manifests",
+	live.ChangeLeft: "removed from the manifests, and stays in the cluster",
 }
 
 func diffsOf(d ops.Diffs) (out []documentDiff) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
@@ -203,15 +204,15 @@ func deletion() ops.Change {
 		Cluster: cluster.Ref{Name: "shop-us"}, Source: "main", File: "clusters/shop-us.yaml", Commit: commit, State: gitops.FollowApproval,
 		Repository: "git@git.example.com:platform/clusters.git",
 		Diffs: ops.Diffs{
-			Configs: []cluster.GroupConfig{{Group: "web", Changes: []cluster.ConfigChange{
-				{Path: `machine.sysctls["vm.max_map_count"]`, From: "262144", To: "524288", Effect: cluster.ConfigAtOnce},
-				{Path: "machine.env.PROXY", To: "(not shown)", Effect: cluster.ConfigReboot},
+			Configs: []live.GroupConfig{{Group: "web", Changes: []live.ConfigChange{
+				{Path: `machine.sysctls["vm.max_map_count"]`, From: "262144", To: "524288", Effect: live.ConfigAtOnce},
+				{Path: "machine.env.PROXY", To: "(not shown)", Effect: live.ConfigReboot},
 			}}},
 			Contents: preview.Contents{
 				Values: map[string][]plan.SettingChange{"cilium": {{Field: "operator.replicas", From: "1", To: "2"}}},
-				Objects: []cluster.ObjectChange{
+				Objects: []live.ObjectChange{
 					{Kind: "Deployment", Namespace: "shop", Name: "web", Fields: []string{"spec.replicas: 2 -> 3", "spec.template.spec.containers[web].args"}},
-					{Kind: "ConfigMap", Namespace: "shop", Name: "old", Change: cluster.ChangeDeleted},
+					{Kind: "ConfigMap", Namespace: "shop", Name: "old", Change: live.ChangeDeleted},
 				},
 			},
 		},
@@ -232,7 +233,7 @@ func begunChange() Change {
 	p.Status.Upgrade.Plan.Stages = []upgradeplan.StagePlan{
 		{Stage: upgradeplan.Stage{Kind: upgradeplan.StageTalos, From: plan.Versions{Talos: "v1.13.0"}, To: plan.Versions{Talos: "v1.13.2"}}},
 	}
-	p.Versions = []cluster.NodeReport{
+	p.Versions = []live.NodeReport{
 		{Name: "shop-us-web-1", Talos: "v1.13.2", Kubelet: "v1.34.3"},
 		{Name: "shop-us-web-4", Talos: "v1.13.0", Kubelet: "v1.34.3"},
 	}
@@ -249,24 +250,24 @@ func nodeExample() Node {
 		Frame: frame(), Status: s, Node: s.Nodes[1].Name, ReadsLogs: true, Service: "kubelet",
 		Log: ops.Log{Lines: []string{`{"ts":1797243120,"msg":"Eviction manager: must evict pods to reclaim","resourceName":"ephemeral-storage"}`, "\x1b[2Jexit"}},
 		View: ops.NodeView{
-			Machine: &cluster.MachineReport{
+			Machine: &live.MachineReport{
 				Version: "v1.13.0", Stage: "running", Unmet: []string{"services: service kubelet is not healthy"},
-				Services: []cluster.TalosService{
+				Services: []live.TalosService{
 					{ID: "apid", State: "Running", Checked: true, Healthy: true, Event: "Health check successful", Since: ago(900)},
 					{ID: "cri", State: "Running", Since: ago(900)},
 					{ID: "kubelet", State: "Running", Checked: true, Event: "Health check failed: connection refused", Since: ago(18)},
 				},
-				Disks:  []cluster.NodeDisk{{Path: "/dev/vda", Model: "QEMU HARDDISK", Bytes: 50 << 30}},
-				Mounts: []cluster.NodeMount{{Device: "/dev/vda5", Path: "/var", Bytes: 48 << 30, FreeBytes: 1 << 29}},
+				Disks:  []live.NodeDisk{{Path: "/dev/vda", Model: "QEMU HARDDISK", Bytes: 50 << 30}},
+				Mounts: []live.NodeMount{{Device: "/dev/vda5", Path: "/var", Bytes: 48 << 30, FreeBytes: 1 << 29}},
 			},
-			Object: &cluster.NodeReport{
+			Object: &live.NodeReport{
 				Kubelet: "v1.34.3",
-				Conditions: []cluster.NodeCondition{
+				Conditions: []live.NodeCondition{
 					{Type: "MemoryPressure", Status: "False", Reason: "KubeletHasSufficientMemory", Since: ago(900)},
 					{Type: "DiskPressure", Status: "True", Reason: "KubeletHasDiskPressure", Message: "kubelet has disk pressure", Since: ago(25)},
 					{Type: "Ready", Status: "Unknown", Reason: "NodeStatusUnknown", Message: "Kubelet stopped posting node status.", Since: ago(18)},
 				},
-				Events: []cluster.NodeEvent{{At: ago(20), Warning: true, Reason: "FreeDiskSpaceFailed", Message: "Cannot delete enough images.", Count: 4}},
+				Events: []live.NodeEvent{{At: ago(20), Warning: true, Reason: "FreeDiskSpaceFailed", Message: "Cannot delete enough images.", Count: 4}},
 			},
 		},
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
@@ -61,18 +61,18 @@ func versionOf(runs, spec string) version {
 }
 
 type conditionRow struct {
-	cluster.NodeCondition
+	live.NodeCondition
 	Badge badge
 }
 
 type serviceRow struct {
-	cluster.TalosService
+	live.TalosService
 	Badge badge
 	Log   string
 }
 
 type mountRow struct {
-	cluster.NodeMount
+	live.NodeMount
 	Badge badge
 }
 
@@ -111,9 +111,9 @@ func (p Node) view() *view {
 	return v
 }
 
-func (b *nodePage) addMachine(v *view, m cluster.MachineReport) {
+func (b *nodePage) addMachine(v *view, m live.MachineReport) {
 	log := func(id string) string {
-		if !b.ReadsAllLogs && (!b.ReadsLogs || !slices.Contains(cluster.PlainLogs, id)) {
+		if !b.ReadsAllLogs && (!b.ReadsLogs || !slices.Contains(live.PlainLogs, id)) {
 			return ""
 		}
 		return link(NodePath(b.Status.Cluster.Name, b.Node.Node), "log", id)
@@ -136,7 +136,7 @@ func (b *nodePage) addMachine(v *view, m cluster.MachineReport) {
 }
 
 // condition knows the kubelet's own. For those of others, it does not know which status is good.
-func (v *view) condition(c cluster.NodeCondition) badge {
+func (v *view) condition(c live.NodeCondition) badge {
 	good := map[string]string{
 		"Ready": "True", "MemoryPressure": "False", "DiskPressure": "False", "PIDPressure": "False", "NetworkUnavailable": "False",
 	}[c.Type]
@@ -151,7 +151,7 @@ func (v *view) condition(c cluster.NodeCondition) badge {
 	return badge{toneBad, c.Status}
 }
 
-func (v *view) service(s cluster.TalosService) badge {
+func (v *view) service(s live.TalosService) badge {
 	switch {
 	case s.State != "Running":
 		return v.badge(cmp.Or(map[string]tone{"Failed": toneBad, "Finished": toneIdle, "Skipped": toneIdle}[s.State], toneWarn), s.State)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
@@ -40,7 +41,7 @@ var phaseTones = map[api.MemberPhase]tone{
 }
 
 // groups returns the node groups, the control planes first.
-func (v *view) groups(s clusterview.ClusterStatus, versions []cluster.NodeReport) (out []groupView) {
+func (v *view) groups(s clusterview.ClusterStatus, versions []live.NodeReport) (out []groupView) {
 	for _, g := range s.Groups {
 		one := groupView{Name: g.Group, Status: &g, Run: v.RunURL(cluster.GroupID(s.Cluster.Name, g.Group), "")}
 		if one.Scales = g.Role != cluster.RoleControlPlane && !g.Ending; one.Scales {

@@ -1,0 +1,20 @@
+package cluster
+
+// PlanePatches are the config patches of a spec that reach its control planes.
+type PlanePatches struct {
+	// Talos are those for all nodes.
+	Talos        []Source `json:"talos,omitempty"`
+	ControlPlane []Source `json:"controlPlane,omitempty"`
+}
+
+// WithPlanePatches returns the spec with other such patches.
+func (s Spec) WithPlanePatches(p PlanePatches) Spec {
+	s.Talos.Patches, s.ControlPlane.Patches = p.Talos, p.ControlPlane
+	return s
+}
+
+// Patch is a strategic merge patch of a machine config and the spec field that it came from.
+type Patch struct {
+	Field string // for error messages, for example "spec.talos.patches[0]"
+	Body  []byte // may hold secrets
+}
