@@ -1,4 +1,4 @@
-// Package talos speaks the Talos machine API. What it returns is in the words of package cluster. It decides nothing about etcd or
+// Package talos speaks the Talos machine API. What it returns is in the words of package live. It decides nothing about etcd or
 // upgrades, and it waits for nothing: activities do.
 //
 // Everything that holds a key is a secrets.Value; errors carry a fault.Kind and never repeat the text of a patch or of a config.

@@ -1,5 +1,5 @@
 // Package check is the full validation of a cluster spec: what the spec itself
-// shows (package cluster), what versions of Talos and Kubernetes allow, and what
+// shows (package validate), what versions of Talos and Kubernetes allow, and what
 // the cloud allows. The command line and the first activity of a workflow call
 // it with the same rules. It is pure: it reads no file, no clock, no network.
 package check

@@ -99,7 +99,7 @@ func (k cloudLimits) zones(s cluster.Spec, p *input.Problems) {
 	}
 }
 
-// network checks the size of the network that Ichor creates. Its form is checked by package cluster.
+// network checks the size of the network that Ichor creates. Its form is checked by package validate.
 func (k cloudLimits) network(s cluster.Spec, p *input.Problems) {
 	k.addresses(s, p)
 	prefix, err := netip.ParsePrefix(s.Network.CIDR)
