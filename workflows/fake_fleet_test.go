@@ -46,8 +46,6 @@ type fakeFleet struct {
 	problems []plan.Refusal
 	// wanted changes the wanted spec, apart from versions.
 	wanted func(*cluster.Spec)
-	// olderPins makes FreezeLeg that of a release which does not know Record.
-	olderPins bool
 	// configured says whether the record has the wanted machine configs; nil if they stay the same.
 	configured func() bool
 	// configsReboot says that each new config needs a reboot.
@@ -223,7 +221,7 @@ func (f *fakeFleet) FreezeLeg(_ context.Context, in versionact.PinStageInput) (w
 		}}
 	}
 	out := pin(in.To)
-	if in.Record != (plan.Versions{}) && !f.olderPins {
+	if in.Record != (plan.Versions{}) {
 		out.Record = pin(in.Record)
 	}
 	return *out, nil

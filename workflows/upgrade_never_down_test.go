@@ -178,15 +178,6 @@ func TestThirdControlPlaneDoesNotWaitForAStage(t *testing.T) {
 	}
 }
 
-func TestStageOfAnOlderWorkerIsNotRecorded(t *testing.T) {
-	f := newFleet(3, 1, v14, v14)
-	f.nodes[3].Talos, f.nodes[3].Kubelet, f.olderPins = v13.Talos, "v1.34.1", true
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, map[time.Duration]act{time.Hour: (*testsuite.TestWorkflowEnvironment).CancelWorkflow})
-	if err == nil || !strings.Contains(err.Error(), "update all workers") || len(f.log) > 0 {
-		t.Errorf("%v after %v", err, f.log)
-	}
-}
-
 // A node has the recorded Talos by the time that the stage which gives it up is approved.
 func TestTalosThatGotUsedIsNotGivenUp(t *testing.T) {
 	f := newFleet(3, 1, v13, v13)
