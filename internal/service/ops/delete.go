@@ -91,9 +91,6 @@ func (a lifecycler) Delete(ctx context.Context, r DeleteRequest) (out Deletion, 
 		r.Seen.UID, r.WasGone = rec.Ref.UID, !runs.IsLive(rec)
 	}
 	if held != nil && held.Running && !r.Stopped {
-		if err := a.queue.RequireUpdatedWorkers(ctx, t); err != nil {
-			return out, err
-		}
 		if err := a.stopForDeletion(ctx, t, r, held, &out); err != nil || out.Run.RunID != "" {
 			return out, err
 		}
@@ -119,7 +116,7 @@ func (a lifecycler) stopForDeletion(ctx context.Context, t client.Client, r Dele
 		out.Run = run
 		return nil
 	}
-	if err := cmp.Or(a.stillMeant(ctx, r), checkSeenRun(r.Seen, name, held)); err != nil {
+	if err := cmp.Or(a.stillMeant(ctx, r), checkSeenRun(r.Seen, name, held), a.queue.RequireUpdatedWorkers(ctx, t)); err != nil {
 		return err
 	}
 	out.Tell("Canceling %s (run %s) and waiting until it has stopped.", held.Type, held.RunID)

@@ -48,6 +48,15 @@ func (*latestRun) ListWorkflow(context.Context, *workflowservice.ListWorkflowExe
 	return &workflowservice.ListWorkflowExecutionsResponse{}, nil
 }
 
+// noEvents is the history of a run that no worker has begun.
+type noEvents struct{ client.HistoryEventIterator }
+
+func (noEvents) HasNext() bool { return false }
+
+func (*latestRun) GetWorkflowHistory(context.Context, string, string, bool, enumspb.HistoryEventFilterType) client.HistoryEventIterator {
+	return noEvents{}
+}
+
 func (l *latestRun) CancelWorkflow(_ context.Context, _, runID string) error {
 	l.canceled = append(l.canceled, runID)
 	return nil

@@ -57,6 +57,10 @@ func (f *flakyUpgrade) DescribeWorkflowExecution(_ context.Context, id, _ string
 	}}, nil
 }
 
+func (*flakyUpgrade) GetWorkflowHistory(context.Context, string, string, bool, enumspb.HistoryEventFilterType) client.HistoryEventIterator {
+	return noEvents{}
+}
+
 func TestRequestsToUpgradesAreRepeatedUntilAnswered(t *testing.T) {
 	gone := serviceerror.NewNotFound("workflow execution already completed")
 	running, completed := enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING, enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED
