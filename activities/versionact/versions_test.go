@@ -353,8 +353,10 @@ func TestCommitRecordsWhatIsDue(t *testing.T) {
 	rec, err := fixture.Act(t, u.CommitLeg, in)
 	fixture.WantType(t, err, "")
 	want := []cluster.Work{
-		{Kind: cluster.WorkBootstrap}, {Kind: cluster.WorkGroups},
-		{Kind: cluster.WorkManifest, Name: "cni"}, {Kind: cluster.WorkSecret, Name: "kube-system/cloud#more"},
+		{Kind: cluster.WorkBootstrap},
+		{Kind: cluster.WorkGroups},
+		{Kind: cluster.WorkManifest, Name: "cni"},
+		{Kind: cluster.WorkSecret, Name: "kube-system/cloud#more"},
 	}
 	if diff := cmp.Diff(want, rec.Pending); diff != "" {
 		t.Errorf("due (-want +got):\n%s", diff)
