@@ -2,10 +2,8 @@
 // history in histories must replay, since the workflow of a group runs as long as its
 // cluster. Each folder was recorded by one version of the code:
 //
-//	release2-pool  nodes of a pool that are reinstalled in place, and changes while a machine is dead, with a build before 677e4566
-//	release2-launches
-//	               a creation in which the cloud accepts machines, and then does not start them, with such a build
-//	release2-*     the other scenarios in the name, with the released commit 677e4566
+//	release2-*     the scenario in the name, with the released commit 677e4566; apply, launches, pool, repair, source and upgrade
+//	               with builds shortly before it, which follow runbook.Release2, too
 //	release3       the scenario update, with the released commit 677e4566 and runs of runbook.Release3
 //	release3-addons
 //	               that scenario, in which each change isolates pods
