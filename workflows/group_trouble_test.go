@@ -53,6 +53,27 @@ func TestAdoptedMachinesStay(t *testing.T) {
 	})
 }
 
+// The provider has started the group in the place of a paused one of an older release.
+func TestHealedStandaloneGroupStaysPaused(t *testing.T) {
+	w := newFakeWorld()
+	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
+		if err := env.SetMemoOnStart(map[string]any{api.MemoHealed: true, api.MemoWasPaused: true}); err != nil {
+			t.Error(err)
+		}
+	}
+	in := scalable(0, 0, 5)
+	in.Standalone = &api.Standalone{Kube: wire.KubeTarget{Kubeconfig: "in-cluster"}}
+	runGroup(t, w, in, map[time.Duration]act{
+		time.Hour: more("a", 1),
+		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			if s := status(t, env); s.Paused == nil || len(w.machines) != 0 {
+				t.Errorf("%d machines; status: %+v", len(w.machines), s)
+			}
+		},
+		3 * time.Hour: end(demoRef),
+	})
+}
+
 // Creates wait while credentials are refused. The autoscaler removes and requests machines
 // in the meantime; resume continues.
 func TestBlockedCreates(t *testing.T) {

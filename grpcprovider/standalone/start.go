@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	commonpb "go.temporal.io/api/common/v1"
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/workflowservice/v1"
@@ -81,10 +82,9 @@ func (o StartOptions) ensure(ctx context.Context, c Temporal, in api.GroupInput)
 		}
 		var memo map[string]any
 		if run != nil && run.older {
-			if in, err = o.endOlder(ctx, c, id, run, in); err != nil {
+			if in, memo, err = o.endOlder(ctx, c, id, run, in); err != nil {
 				return err
 			}
-			memo = map[string]any{api.MemoHealed: true}
 		} else if run != nil && run.running {
 			err := o.configure(ctx, c, id, run, in, log)
 			var ended *serviceerror.NotFound
@@ -107,19 +107,28 @@ func (o StartOptions) ensure(ctx context.Context, c Temporal, in api.GroupInput)
 	return fault.New(fault.Unavailable, "start "+id, "the workflow keeps ending and restarting; another program seems to control it")
 }
 
-// endOlder ends a run that no worker can replay, unless a worker has. It returns the input of a group that has the same machines, and adds none.
-func (o StartOptions) endOlder(ctx context.Context, c Temporal, id string, run *latestRun, in api.GroupInput) (api.GroupInput, error) {
+// endOlder ends a run that no worker can replay, unless a worker has. It returns the input and the memo of a group that has the same machines
+// and pause, and adds no machine.
+func (o StartOptions) endOlder(ctx context.Context, c Temporal, id string, run *latestRun, in api.GroupInput) (api.GroupInput, map[string]any, error) {
 	was, err := o.read(ctx, c, id, run, in.Cluster.Name)
 	if err != nil {
-		return in, err
+		return in, nil, err
+	}
+	var state api.GroupMemo
+	if err := o.Converter.FromPayload(run.state, &state); err != nil {
+		return in, nil, fault.New(fault.Conflict, "start "+id, "its memo cannot be read; is it encrypted with other keys? (%v)", err)
+	}
+	memo := map[string]any{api.MemoHealed: true}
+	if state.Paused {
+		memo[api.MemoWasPaused] = true
 	}
 	in = was.keepIdentity(in)
 	in.Target = 0
 	err = c.TerminateWorkflow(ctx, id, run.id, "it "+api.OlderRunText)
 	if _, ended := errors.AsType[*serviceerror.NotFound](err); ended {
-		return in, nil
+		return in, memo, nil
 	}
-	return in, connect.Provider.Fault("terminate "+id, err)
+	return in, memo, connect.Provider.Fault("terminate "+id, err)
 }
 
 func (o StartOptions) start(ctx context.Context, c Temporal, id string, in api.GroupInput, memo map[string]any) (runID string, err error) {
@@ -151,6 +160,8 @@ type latestRun struct {
 	id string
 	// older says that no worker can replay it.
 	running, older bool
+	// state is its api.MemoState, or nil.
+	state *commonpb.Payload
 }
 
 func latest(ctx context.Context, c Temporal, id string) (*latestRun, error) {
@@ -164,5 +175,7 @@ func latest(ctx context.Context, c Temporal, id string) (*latestRun, error) {
 	}
 	info := d.GetWorkflowExecutionInfo()
 	older, err := api.IsOlderRun(ctx, c, info)
-	return &latestRun{id: info.GetExecution().GetRunId(), running: api.Running(info.GetStatus()), older: older}, connect.Provider.Fault("find "+id, err)
+	return &latestRun{
+		id: info.GetExecution().GetRunId(), running: api.Running(info.GetStatus()), older: older, state: info.GetMemo().GetFields()[api.MemoState],
+	}, connect.Provider.Fault("find "+id, err)
 }

@@ -44,6 +44,7 @@ type run struct {
 	paused  bool // by Temporal's own command
 	input   *commonpb.Payloads
 	in      api.GroupInput
+	memo    map[string]*commonpb.Payload
 	more    []*historypb.HistoryEvent
 }
 
@@ -94,7 +95,7 @@ func (s *server) DescribeWorkflowExecution(_ context.Context, id, _ string) (*wo
 		status = enumspb.WORKFLOW_EXECUTION_STATUS_PAUSED
 	}
 	return &workflowservice.DescribeWorkflowExecutionResponse{WorkflowExecutionInfo: &workflowpb.WorkflowExecutionInfo{
-		Execution: &commonpb.WorkflowExecution{WorkflowId: id, RunId: "old"}, Status: status,
+		Execution: &commonpb.WorkflowExecution{WorkflowId: id, RunId: "old"}, Status: status, Memo: &commonpb.Memo{Fields: r.memo},
 	}}, nil
 }
 
@@ -215,12 +216,16 @@ func TestStart(t *testing.T) {
 
 // A worker may have ended the older run before.
 func TestStartReplacesAnOlderRunWithoutAddingMachines(t *testing.T) {
-	for _, running := range []bool{true, false} {
+	for _, tt := range []struct{ running, paused bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
 		s, setup := newServer(t), load(t, "testdata/groups.yaml")
 		setup.Groups = setup.Groups[:1]
 		was := setup.Groups[0]
 		was.Cluster.UID = "of-the-machines"
-		s.begin(workerID, running, was).more = []*historypb.HistoryEvent{{Attributes: &historypb.HistoryEvent_WorkflowTaskCompletedEventAttributes{
+		old := s.begin(workerID, tt.running, was)
+		if tt.paused {
+			old.memo = map[string]*commonpb.Payload{api.MemoState: payloads(t, api.GroupMemo{Paused: true}).GetPayloads()[0]}
+		}
+		old.more = []*historypb.HistoryEvent{{Attributes: &historypb.HistoryEvent_WorkflowTaskCompletedEventAttributes{
 			WorkflowTaskCompletedEventAttributes: &historypb.WorkflowTaskCompletedEventAttributes{Identity: "ichor-worker@host/1"},
 		}}}
 		for range 2 {
@@ -229,7 +234,10 @@ func TestStartReplacesAnOlderRunWithoutAddingMachines(t *testing.T) {
 			}
 		}
 		if in := s.runs[workerID].in; len(s.started) != 1 || s.started[0].Memo[api.MemoHealed] != true || in.Target != 0 || in.Cluster != was.Cluster {
-			t.Errorf("running: %t; started %+v with %+v", running, s.started, in)
+			t.Fatalf("%+v: started %+v with %+v", tt, s.started, in)
+		}
+		if _, paused := s.started[0].Memo[api.MemoWasPaused]; paused != tt.paused {
+			t.Errorf("%+v: the memo is %v", tt, s.started[0].Memo)
 		}
 	}
 }

@@ -267,6 +267,8 @@ const (
 	MemoState = "ichorState"
 	// MemoHealed is set on a group that a worker has started because it did not run.
 	MemoHealed = "ichorHealed"
+	// MemoWasPaused is set beside it on a stand-alone group whose former run was paused. Other groups find that in their record.
+	MemoWasPaused = "ichorWasPaused"
 )
 
 // GroupMemo summarises the group's state. It does not include the signals in the history of run RunID

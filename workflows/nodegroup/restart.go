@@ -52,12 +52,15 @@ func (r *run) restart(ctx workflow.Context) error {
 	return nil
 }
 
-// pauseIfHealedBelowMin keeps a group that no person has started from creating machines. Its min may be that of an outdated record, or
-// of an operation that was cut off.
-func (r *run) pauseIfHealedBelowMin(ctx workflow.Context) {
+// pauseIfHealed keeps a group that no person has started from creating machines, and from ending a pause. Its min may be that of an
+// outdated record, or of an operation that was cut off.
+func (r *run) pauseIfHealed(ctx workflow.Context) {
 	info := workflow.GetInfo(ctx)
-	healed := info.Memo.GetFields()[api.MemoHealed] != nil && info.ContinuedExecutionRunID == ""
-	if healed && r.in.Role == cluster.RoleWorker && r.state.Paused == nil && !r.state.Ending && r.targetSize() < r.in.Min {
+	switch memo := info.Memo.GetFields(); {
+	case memo[api.MemoHealed] == nil, info.ContinuedExecutionRunID != "", r.state.Paused != nil, r.state.Ending:
+	case memo[api.MemoWasPaused] != nil:
+		r.state.Paused = &api.PauseStatus{Since: workflow.Now(ctx), Reason: "it was paused before the update"}
+	case r.in.Role == cluster.RoleWorker && r.targetSize() < r.in.Min:
 		r.state.Paused = &api.PauseStatus{Since: workflow.Now(ctx), Reason: "it was started again with fewer machines than its min"}
 	}
 }

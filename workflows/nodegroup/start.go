@@ -19,7 +19,7 @@ func (r *run) start(ctx workflow.Context) error {
 	}
 	r.openAccount(ctx)
 	r.adoptMachines(ctx)
-	r.pauseIfHealedBelowMin(ctx)
+	r.pauseIfHealed(ctx)
 	r.findCutOffRestore(ctx)
 	return nil
 }
