@@ -78,6 +78,27 @@ func TestRunsOfOlderReleases(t *testing.T) {
 		l.Await("it is repaired", func() bool { return !l.Exists(node) })
 	})
 
+	lives.AfterCreation(t, "a node that died before the update stays, also if workers are killed while they heal", f, func(l *lives.Life) {
+		l.Ichor("scale", lives.Demo+"/"+lives.Workers, "--to", "3", "--wait")
+		node := l.Names(lives.Workers)[0]
+		downgrade(l, false)
+		l.Dies(node, l.World.Kill)
+		since := len(l.World.Events())
+		for _, lasts := range []time.Duration{time.Millisecond, time.Second, time.Minute} {
+			l.StartWorker()
+			time.Sleep(lasts)
+			l.Worker.Kill()
+		}
+		l.StartWorker()
+		time.Sleep(2 * time.Hour)
+		if l.WantManaged(); l.WorkerGroup().Target != 3 || !l.IsPaused(lives.Batch) {
+			l.T.Fatalf("the groups have changed:\n%s", l.Run("status", lives.Demo).Out)
+		}
+		l.WantNoneOf(since, world.Created, world.Deleted, world.Rebooted)
+		l.Ichor("replace", lives.Demo, node)
+		advice.Follow(l.T, lives.AnswersYes(l.Person("status", lives.Demo)), repairIsOff, remedy.ApplyEdited(remedy.File))
+	})
+
 	lives.AfterCreation(t, "an operation holds up its cluster until a person ends it", f, func(l *lives.Life) {
 		since, lock := len(l.World.Events()), cluster.LifecycleID(lives.Demo)
 		downgrade(l, true)
