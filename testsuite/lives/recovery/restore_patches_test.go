@@ -16,8 +16,9 @@ import (
 )
 
 // losesPlanesToAPatch records a patch with which a component exits, and loses all control planes. The file is corrected afterwards.
+// It returns the newest backup, which may be a scheduled one.
 func (s *stricken) losesPlanesToAPatch(component string) (key string) {
-	key = s.backUp()
+	s.backUp()
 	s.World.SetExits(components.Exit{Component: component, Setting: world.Broken})
 	s.File.Breaks = lives.Planes
 	if component == components.Etcd { // it restarts only with the node
@@ -29,7 +30,8 @@ func (s *stricken) losesPlanesToAPatch(component string) (key string) {
 	s.Slowly("the run ends", s.Idle)
 	s.File.Breaks, s.File.Network = "", ""
 	s.vanish(s.Names(lives.Planes)...)
-	return key
+	keys := s.BackupKeys()
+	return keys[len(keys)-1]
 }
 
 func (s *stricken) hasBrokenConfig(name string) bool {
