@@ -122,7 +122,9 @@ func (o StartOptions) endOlder(ctx context.Context, c Temporal, id string, run *
 	if state.Paused {
 		memo[api.MemoWasPaused] = true
 	}
-	in = was.keepIdentity(in)
+	if in = was.keepIdentity(in); in.Cluster != was.started.Cluster { // the new run would not find the machines
+		return in, nil, was.refuse(id, in)
+	}
 	in.Target = 0
 	err = c.TerminateWorkflow(ctx, id, run.id, "it "+api.OlderRunText)
 	if _, ended := errors.AsType[*serviceerror.NotFound](err); ended {

@@ -228,6 +228,12 @@ func TestStartReplacesAnOlderRunWithoutAddingMachines(t *testing.T) {
 		old.more = []*historypb.HistoryEvent{{Attributes: &historypb.HistoryEvent_WorkflowTaskCompletedEventAttributes{
 			WorkflowTaskCompletedEventAttributes: &historypb.WorkflowTaskCompletedEventAttributes{Identity: "ichor-worker@host/1"},
 		}}}
+		elsewhere := setup
+		elsewhere.Groups = []api.GroupInput{setup.Groups[0]}
+		elsewhere.Groups[0].Cloud.Credentials = "env:OTHER_TOKEN"
+		if err := Start(t.Context(), s, elsewhere, StartOptions{}); !fault.Is(err, fault.Conflict) || len(s.started) != 0 {
+			t.Fatalf("%+v: with other credentials: %v, started %+v", tt, err, s.started)
+		}
 		for range 2 {
 			if err := Start(t.Context(), s, setup, StartOptions{}); err != nil {
 				t.Fatal(err)
