@@ -271,3 +271,12 @@ func TestPolicyLimitsPrometheusGates(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyFileIsRefused(t *testing.T) {
+	for _, content := range []string{"", "\ufeff", "\xff\xfe"} {
+		_, problems := read(t, nil, fstest.MapFS{"clusters/prod/ccm.yaml": {Data: []byte(content)}}, "file: ccm.yaml")
+		if len(problems) != 1 || problems[0].Reason != "is an empty document" {
+			t.Errorf("%q has the problems %v", content, problems)
+		}
+	}
+}

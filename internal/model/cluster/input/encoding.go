@@ -41,7 +41,7 @@ func StoredText(data []byte) ([]byte, *Problem) {
 			return nil, &Problem{Line: number, Reason: "has a zero byte; delete it, or save the file as UTF-8"}
 		}
 	}
-	return directive.ReplaceAll(text, []byte("#$1")), nil
+	return append([]byte{}, directive.ReplaceAll(text, []byte("#$1"))...), nil // an empty file is not nil, which means no document
 }
 
 var directive = regexp.MustCompile(`(?m)^%(YAML[ \t]+1\.[0-9]+[ \t]*(?:#.*)?)$`)
