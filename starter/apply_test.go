@@ -31,13 +31,18 @@ func (s *temporalServer) applyWorker(t *testing.T) {
 		workflow.GetSignalChannel(ctx, api.SignalResume).Receive(ctx, nil)
 		return api.ProvisionResult{Message: "made " + in.Metadata.Name}, nil
 	}, workflow.RegisterOptions{Name: api.TypeProvisionCluster})
+	cannotCompare(w)
+	w.RegisterWorkflowWithOptions(fakeAccount, workflow.RegisterOptions{Name: api.TypeCheckAccount})
+	s.runWorker(t, w)
+}
+
+// cannotCompare lets the plans and drift checks of a worker fail.
+func cannotCompare(w worker.Worker) {
 	for _, kind := range []string{api.TypeCheckDrift, api.TypePlanCluster} {
 		w.RegisterWorkflowWithOptions(func(workflow.Context, any) error {
 			return temporal.NewNonRetryableApplicationError("no answer", string(fault.Unavailable), nil)
 		}, workflow.RegisterOptions{Name: kind})
 	}
-	w.RegisterWorkflowWithOptions(fakeAccount, workflow.RegisterOptions{Name: api.TypeCheckAccount})
-	s.runWorker(t, w)
 }
 
 func TestApplyAsksForConsent(t *testing.T) {

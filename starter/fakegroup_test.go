@@ -150,6 +150,7 @@ func (s *temporalServer) groupWorker(t *testing.T) (stop func()) {
 	w.RegisterWorkflowWithOptions(runFakeGroup, workflow.RegisterOptions{Name: api.TypeScaleNodeGroup})
 	w.RegisterWorkflowWithOptions(fakeImage, workflow.RegisterOptions{Name: api.TypeHoldImage})
 	w.RegisterWorkflowWithOptions(fakeProvision, workflow.RegisterOptions{Name: api.TypeProvisionCluster})
+	cannotCompare(w)
 	if err := w.Start(); err != nil {
 		t.Fatal(err)
 	}
