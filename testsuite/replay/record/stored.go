@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -61,16 +62,41 @@ func recordStored(ctx context.Context, programs, out string) (err error) {
 		}
 		err = errors.Join(err, os.RemoveAll(dir))
 	}()
-	if err := errors.Join(syscall.Sethostname([]byte("host")), os.Chmod(dir, 0o711), os.RemoveAll(in.out), os.MkdirAll(in.out, 0o750)); err != nil {
+	if err := errors.Join(
+		syscall.Sethostname([]byte("host")), os.Chmod(dir, 0o711), os.RemoveAll(in.out),
+		os.Mkdir(filepath.Join(dir, "postgres"), 0o750), os.Mkdir(filepath.Join(dir, "s3"), 0o750),
+		os.Symlink(filepath.Join(in.out, "specs"), filepath.Join(dir, "specs")), // so that nothing names the folder of the repository
+	); err != nil {
 		return err
 	}
 	return all(ctx,
 		in.startDatastores, in.start,
-		in.createShop, in.with("apply", in.changeShop), in.with("source", in.follow), in.with("machines", in.createHome), in.createEdge,
 		in.with("token", in.running("token", "create", "pipeline", "--role", "operator", "--clusters", shop)),
-		in.with("up", in.keepLocal), in.with("backup", in.backUp),
+		together(
+			func(ctx context.Context) error { return all(ctx, in.createShop, in.with("apply", in.changeShop)) },
+			in.with("source", in.follow), in.with("machines", in.createHome), in.createEdge, in.with("up", in.keepLocal),
+		),
+		in.with("backup", in.backUp),
 		in.keepConfigs, in.keepDatastores, in.keepCloud, in.keepStore, in.keepTemporal,
 	)
+}
+
+// together runs steps side by side, until one fails.
+func together(steps ...func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		ctx, fail := context.WithCancelCause(ctx)
+		defer fail(nil)
+		var running sync.WaitGroup
+		for _, step := range steps {
+			running.Go(func() {
+				if err := step(ctx); err != nil {
+					fail(err)
+				}
+			})
+		}
+		running.Wait()
+		return context.Cause(ctx)
+	}
 }
 
 // startDatastores starts the servers of the datastores that the release has.

@@ -34,12 +34,13 @@ func tokenOf(name string) string { return strings.ToUpper(name) + "_TOKEN" }
 
 // single is a cluster of one machine in the cloud.
 func (in *installation) single(name string) (cluster.Cluster, error) {
-	in.reference = "env:" + tokenOf(name)
-	c, _, err := in.gitSpec(name)
+	own := *in.runner
+	own.reference = "env:" + tokenOf(name)
+	c, _, err := own.gitSpec(name)
 	if err != nil {
 		return c, err
 	}
-	c.Spec.Secrets[0].From, c.Spec.Talos.Version, c.Spec.Talos.Extensions, c.Spec.NodeGroups = in.reference, "v1.14.1", nil, nil
+	c.Spec.Secrets[0].From, c.Spec.Talos.Version, c.Spec.Talos.Extensions, c.Spec.NodeGroups = own.reference, "v1.14.1", nil, nil
 	return c, nil
 }
 
@@ -49,7 +50,7 @@ func (in *installation) withSpec(ctx context.Context, c cluster.Cluster, args ..
 	if err := in.keepJSON(file, c); err != nil {
 		return err
 	}
-	return in.ichor(ctx, codeOK, append(args, "-f", filepath.Join(in.out, file))...)
+	return in.ichor(ctx, codeOK, append(args, "-f", file)...)
 }
 
 // shopSpec has a worker node, and documents of each kind. The first edition has more than the second, and other values.
@@ -77,7 +78,7 @@ func (in *installation) shopSpec(edition int) (cluster.Cluster, error) {
 		})
 	}
 	if edition == 1 {
-		s.Talos.Extensions, s.Network.AdminCIDRs = []string{"siderolabs/intel-ucode"}, append(s.Network.AdminCIDRs, "192.0.2.7/32")
+		s.Talos.Version, s.Network.AdminCIDRs = "v1.13.5", append(s.Network.AdminCIDRs, "192.0.2.7/32")
 		s.NodeGroups = append(s.NodeGroups, cluster.NodeGroup{Name: "batch", Flavor: "flex-8-4", Max: 1, Count: new(0)})
 		if in.knows("deleteEmptyDir") {
 			s.Updates = &cluster.UpgradeStrategy{Groups: []cluster.GroupStrategy{{Group: "batch", Force: true}}}
@@ -125,8 +126,8 @@ func (in *installation) follow(ctx context.Context) error {
 		return err
 	}
 	add := []string{
-		"source", "add", "fleet", "--repository", git.URL, "--login", "env:CANARY_ENV", "--folder", "clusters", "--every", "10h",
-		"--allow", in.reference + ",env:CANARY_ENV",
+		"source", "add", "fleet", "--repository", git.URL, "--login", "env:CANARY_ENV", "--folder", "clusters", "--every", "1m",
+		"--allow", c.Spec.Cloud.Credentials + ",env:CANARY_ENV",
 	}
 	if in.has(ctx, "fleet") {
 		add = slices.Concat(add, []string{"--waves", "waves.yaml"})
