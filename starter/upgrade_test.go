@@ -225,7 +225,7 @@ func (s *temporalServer) sendsTheUpgrade(t *testing.T, file string) {
 func (s *temporalServer) showsDrift(t *testing.T) {
 	t.Helper()
 	c := s.ichor(t, "status", "demo", "--drift")
-	c.wants(t, report.ExitOK, "Recorded versions of cluster demo: Talos v1.13.5, Kubernetes v1.36.3", "ok 1234567890ab")
+	c.wants(t, report.ExitOK, "Recorded versions of cluster demo: Talos v1.13.5, schematic aaaaaaaaaaaa, Kubernetes v1.36.3", "ok 1234567890ab")
 	c = s.ichor(t, "status", "silent", "--drift")
 	c.wants(t, report.ExitFailed, "no answer: it does not answer", "drifted 1234567890ab", "1 difference, 1 unknown",
 		"another machine config  ichor apply -f FILE")
