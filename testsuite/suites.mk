@@ -28,7 +28,7 @@ export RAPID_NOFAILFILE := true
 ## ---------------------------------------------------------------- without a whole system
 
 # The longest begin first, so that no core is idle at the end.
-LONGEST := $(call below,lives $(addprefix lives/,recovery pools fleets upgrades changes)) ./workflows ./starter
+LONGEST := $(call below,lives $(addprefix lives/,datastores recovery pools fleets upgrades changes)) ./workflows ./starter
 
 .PHONY: test race test-slow plans
 test race: tags =
@@ -206,7 +206,7 @@ test-fields: $(RUNNER) # Change each field of the spec on each simulated provide
 
 .PHONY: test-talosctl
 test-talosctl: $(RUNNER) $(TOOLBIN)/talosctl # Generate the configs of exports again with the real talosctl
-	$(call suite,-tags talosctl -run '^Test(Export|AnExport|TranslatedAddresses|DerivedCommands)' $(call below,lives/pools lives/recovery) ./internal/clients/talos/derive)
+	$(call suite,-tags talosctl -run '^Test(Export|AnExport|TranslatedAddresses|DerivedCommands)' $(call below,lives/pools lives/datastores) ./internal/clients/talos/derive)
 
 test-drain: export ICHOR_TEST_DRAINS = all
 test-drain: # The same pods and budgets, drained by Ichor and by kubectl with the real Kubernetes

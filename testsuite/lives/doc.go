@@ -5,7 +5,7 @@
 // After every step the invariants hold. At the end the faults go, the last good file converges, nothing has drifted, and a
 // deletion leaves nothing.
 //
-// This package has the harness and those random lives. Fixed stories are in the packages changes, upgrades, recovery, fleets and pools.
+// This package has the harness and those random lives. Fixed stories are in the packages changes, upgrades, recovery, datastores, fleets and pools.
 // All workers of a process share one cache of workflows, so the tests of a package take turns, and only packages run side by side.
 //
 // To add to the random lives, write

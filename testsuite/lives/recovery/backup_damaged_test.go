@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -45,7 +44,7 @@ func TestDamagedBackups(t *testing.T) {
 		l.WantEvents(since, world.Created, 0)
 
 		cli, key := lives.Volumes{Life: l}, newest.Result.Backup.Key
-		damageBackup(l, key, halfOfBackup)
+		l.DamageBackup(key, halfOfBackup)
 		cli.With("", lives.ExitInvalid, "restore demo --yes --snapshot latest", key, "now selects an older backup")
 		cli.With("", 0, "restore demo --yes --snapshot latest", "is restored")
 		l.Delete()
@@ -65,10 +64,10 @@ func refusesDamagedBackups(l *lives.Life) {
 		// damage changes a part of the backup in the store.
 		damage func([]byte) []byte
 	}{
-		{what: "has a flipped bit", says: "does not match its checksum", snapshot: flippedBackup(own)},
+		{what: "has a flipped bit", says: "does not match its checksum", snapshot: lives.FlippedBackup(own)},
 		{what: "is cut short", says: "is cut off", snapshot: halfOfBackup(own)},
 		{what: "is of another cluster", says: "belongs to another cluster, with the control planes shop-cp-a", snapshot: backupOfEtcdWith(l, "shop-cp-a")},
-		{what: "gets a flipped bit in the store", says: "it is damaged", snapshot: own, damage: flippedBackup},
+		{what: "gets a flipped bit in the store", says: "it is damaged", snapshot: own, damage: lives.FlippedBackup},
 		{what: "is cut short in the store", says: "it is damaged", snapshot: own, damage: halfOfBackup},
 	} {
 		l.Say("A backup %s.", tc.what)
@@ -81,7 +80,7 @@ func refusesDamagedBackups(l *lives.Life) {
 				})
 			l.Must(err)
 			if tc.damage != nil {
-				damageBackup(l, b.Key, tc.damage)
+				l.DamageBackup(b.Key, tc.damage)
 			}
 			lives.Volumes{Life: l}.With("", lives.ExitInvalid, command+b.Key, tc.says)
 		}
@@ -112,21 +111,4 @@ func backupOfEtcdWith(l *lives.Life, member string) []byte {
 	return out
 }
 
-// damageBackup changes the first part of a backup in the store.
-func damageBackup(l *lives.Life, key string, change func([]byte) []byte) {
-	l.T.Helper()
-	keys := l.World.StoreKeys()
-	i := slices.IndexFunc(keys, func(k string) bool { return strings.HasPrefix(k, key+".parts/") })
-	if i < 0 {
-		l.T.Fatalf("no part of %q is among %v", key, keys)
-	}
-	l.World.Damage(keys[i], change)
-}
-
 func halfOfBackup(b []byte) []byte { return b[:len(b)/2] }
-
-func flippedBackup(b []byte) []byte {
-	out := bytes.Clone(b)
-	out[len(out)/2] ^= 1
-	return out
-}

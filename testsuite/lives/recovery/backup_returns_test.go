@@ -26,14 +26,14 @@ func TestDamagedBackupIsReadAgain(t *testing.T) {
 			l.Must(err)
 			all = slices.DeleteFunc(all, func(b cluster.StoredBackup) bool { return !store.IsBackup(b.Key) }) // this bucket lists parts, too
 			for _, b := range slices.Backward(all) {
-				damageBackup(l, b.Key, flippedBackup)
+				l.DamageBackup(b.Key, lives.FlippedBackup)
 				cli.With("", lives.ExitInvalid, tc.command+"latest", "name it by its key")
 			}
 			key := all[len(all)-1].Key
 			cli.With("", lives.ExitNotFound, tc.command+"latest", strings.Replace(tc.command, " --yes", "", 1)+key)
 			cli.With("", lives.ExitInvalid, tc.command+key, "it is damaged")
 
-			damageBackup(l, key, flippedBackup) // back
+			l.DamageBackup(key, lives.FlippedBackup) // back
 			cli.With("", 0, tc.command+key, "damaged at its last check")
 			all, err = backups.List(l.T.Context(), l.Record().Ref)
 			l.Must(err)

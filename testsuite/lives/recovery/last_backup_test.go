@@ -116,15 +116,3 @@ func TestLastBackup(t *testing.T) {
 		l.WantLateObject(false)
 	})
 }
-
-func TestKineRestoreSkipsAFailedBackup(t *testing.T) {
-	lives.BeforeCreation(t, "the rows cannot be read", func(l *lives.Life) {
-		l.File = lives.File{Planes: 1, Max: 3, More: lives.RestoredKine}
-		s := newStricken(l, l.Run)
-		key := s.backUp()
-		s.db.SetObject(lives.LastObject, true)
-		s.db.Damage()
-		s.does("restore demo --yes --skip-failed-backup --snapshot "+key, "could not be backed up")
-		s.wantObjects()
-	})
-}

@@ -1,4 +1,4 @@
-// Package recovery has the stories of backups, restores, datastores, rotations, deletions, and the loss of Temporal or the store.
+// Package recovery has the stories of backups, restores, rotations, deletions, and the loss of Temporal or the store.
 package recovery
 
 import (

@@ -52,9 +52,9 @@ func TestRemediesForOtherBackups(t *testing.T) {
 		l.LoseControlPlanes()
 		all := l.BackupKeys()
 		for _, key := range slices.Backward(all) {
-			damageBackup(l, key, flippedBackup)
+			l.DamageBackup(key, lives.FlippedBackup)
 			l.Try("recover", lives.Demo, "--yes")
-			damageBackup(l, key, flippedBackup) // back
+			l.DamageBackup(key, lives.FlippedBackup) // back
 		}
 		advice.Follow(l.T, l.Consenting("recover", lives.Demo), "were damaged", remedy.RecoverFrom(lives.Demo, all[len(all)-1]))
 	})

@@ -1,4 +1,4 @@
-package recovery
+package datastores
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package recovery
+package datastores
 
 import (
 	"regexp"
@@ -167,9 +167,9 @@ func TestKineRestore(t *testing.T) {
 		// The cluster is healthy.
 		key := s.backUp()
 		s.db.SetObject(lives.ShopObject, false)
-		damageBackup(s.Life, key, flippedBackup)
+		s.Life.DamageBackup(key, lives.FlippedBackup)
 		s.refuses("restore demo --yes --snapshot "+key, "damaged")
-		damageBackup(s.Life, key, flippedBackup) // back
+		s.Life.DamageBackup(key, lives.FlippedBackup) // back
 		old := s.Record().BootstrapMachine
 		s.cancelWhen("restore demo --snapshot "+key, "the API is back", func() bool { return s.Record().BootstrapMachine != old && s.World.Quorum(lives.Demo) })
 		s.db.SetObject(lives.LastObject, true)
@@ -337,5 +337,17 @@ func TestKineRestoreOnAPool(t *testing.T) {
 		}
 		s.does("recover demo --yes", "with the objects in its database")
 		s.wantObjects(lives.ShopObject, lives.LastObject)
+	})
+}
+
+func TestKineRestoreSkipsAFailedBackup(t *testing.T) {
+	lives.BeforeCreation(t, "the rows cannot be read", func(l *lives.Life) {
+		l.File = lives.File{Planes: 1, Max: 3, More: lives.RestoredKine}
+		s := newStricken(l, l.Run)
+		key := s.backUp()
+		s.db.SetObject(lives.LastObject, true)
+		s.db.Damage()
+		s.does("restore demo --yes --skip-failed-backup --snapshot "+key, "could not be backed up")
+		s.wantObjects()
 	})
 }
