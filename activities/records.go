@@ -225,7 +225,7 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 		}
 		if in.Unfinished {
 			rec.HealthySettings = healthySettings(*rec)
-			rec.AddPending(cluster.Work{Kind: cluster.WorkGroups})
+			rec.Pending.Add(cluster.Work{Kind: cluster.WorkGroups})
 		}
 		return true, ApplyChange(rec, in)
 	})
@@ -290,7 +290,7 @@ func ApplyChange(rec *cluster.Record, in RecordChange) error {
 	if in.Failure != "" {
 		rec.Failure = in.Failure
 	}
-	rec.AddPending(in.Pending...)
+	rec.Pending.Add(in.Pending...)
 	changeFormer(rec, in)
 	return nil
 }

@@ -38,12 +38,12 @@ func nodeSettings(s cluster.Spec) map[string]string {
 }
 
 // IsUnfinished reports whether nodes may lack what a record has.
-func IsUnfinished(rec cluster.Record) bool { return rec.IsPending(cluster.WorkGroups) }
+func IsUnfinished(rec cluster.Record) bool { return rec.Pending.Has(cluster.WorkGroups) }
 
 // IsUpgrading reports whether the unfinished change of a record is one of versions: it has a former image, or renders other manifests
 // from settings that were healthy.
 func IsUpgrading(rec cluster.Record) bool {
-	return IsUnfinished(rec) && (len(rec.Former.Images) > 0 || rec.IsPending(cluster.WorkBootstrap) && FixKindOf(rec, rec.Spec) == upgradeplan.Reverts)
+	return IsUnfinished(rec) && (len(rec.Former.Images) > 0 || rec.Pending.Has(cluster.WorkBootstrap) && FixKindOf(rec, rec.Spec) == upgradeplan.Reverts)
 }
 
 // healthySettings returns the HealthySettings of a record's groups. A group that no change has judged counts as healthy with its

@@ -35,7 +35,7 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 	}
 	setPool(rec, pool, gets)
 	rec.SpecDigest = SpecDigestOf(*rec)
-	rec.AddPending(cluster.Work{Kind: cluster.WorkGroups})
+	rec.Pending.Add(cluster.Work{Kind: cluster.WorkGroups})
 	return nil
 }
 

@@ -57,9 +57,9 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		was := rec.Pinned
 		keepDocuments(rec, in.Spec)
 		rec.HealthySettings = healthySettings(*rec)
-		rec.AddPending(workBetween(rec.Spec, in.Spec, in.Renewed)...)
+		rec.Pending.Add(workBetween(rec.Spec, in.Spec, in.Renewed)...)
 		if rendersAnew(*rec, in) {
-			rec.AddPending(cluster.Work{Kind: cluster.WorkBootstrap})
+			rec.Pending.Add(cluster.Work{Kind: cluster.WorkBootstrap})
 		}
 		rec.Unverified = plan.SortedSet(slices.Concat(rec.Unverified, plan.Unverified(rec.Spec, in.Spec)))
 		rec.Former.Admins = FormerAdmins(*rec, in.Spec)
@@ -86,7 +86,7 @@ func SetPatches(rec *cluster.Record, spec cluster.Spec, renewed []string) bool {
 	}
 	keepDocuments(rec, spec)
 	rec.HealthySettings = healthySettings(*rec)
-	rec.AddPending(workBetween(rec.Spec, spec, renewed)...)
+	rec.Pending.Add(workBetween(rec.Spec, spec, renewed)...)
 	rec.Spec = spec
 	rec.SpecDigest = SpecDigestOf(*rec)
 	return true

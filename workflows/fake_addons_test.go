@@ -45,7 +45,7 @@ func checks(spec cluster.Spec, names []string) (out addons.WaitAddonsResult) {
 func (f *fakeFleet) noteAddons(spec cluster.Spec) {
 	for _, m := range spec.AddonManifests() {
 		if !slices.Contains(f.record.Spec.AddonManifests(), m) {
-			f.record.AddPending(cluster.Work{Kind: cluster.WorkAddon, Name: m.Name})
+			f.record.Pending.Add(cluster.Work{Kind: cluster.WorkAddon, Name: m.Name})
 		}
 	}
 	f.record.Former.Addons = cluster.FormerAddons(f.record, spec)

@@ -240,8 +240,8 @@ func (f *fakeFleet) CommitLeg(_ context.Context, in activities.CommitStageInput)
 	if !slices.Equal(f.record.Spec.Network.AdminCIDRs, in.Spec.Network.AdminCIDRs) {
 		f.record.Former.Admins = f.record.Spec.Network.AdminCIDRs
 	}
-	f.record.AddPending(append(plan.Withdrawn(f.record.Spec, in.Spec), cluster.Work{Kind: cluster.WorkGroups})...)
-	f.record.AddPending(activities.WorkOnObjects(
+	f.record.Pending.Add(append(plan.Withdrawn(f.record.Spec, in.Spec), cluster.Work{Kind: cluster.WorkGroups})...)
+	f.record.Pending.Add(activities.WorkOnObjects(
 		plan.Except(in.Spec.Manifests, f.record.Spec.Manifests), plan.ChangedSecrets(f.record.Spec.Secrets, in.Spec.Secrets))...)
 	f.record.Former.Manifests = cluster.FormerManifests(f.record, in.Spec)
 	f.record.Former.Drains = cluster.FormerDrains(f.record, in.Spec)

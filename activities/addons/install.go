@@ -95,7 +95,7 @@ func (ad *Addons) InstallAddons(ctx context.Context, in InstallAddonsInput) (Ins
 		}
 		for _, p := range run.out.Problems {
 			if rec.AddonProblems[p.Addon] = p.Problem; in.Restore && !rec.LacksAddon(p.Addon) { // as after any upgrade that has failed
-				rec.AddPending(cluster.Work{Kind: cluster.WorkAddon, Name: p.Addon})
+				rec.Pending.Add(cluster.Work{Kind: cluster.WorkAddon, Name: p.Addon})
 			}
 		}
 		return !maps.Equal(was, rec.AddonProblems) || len(rec.Pending) > due, nil

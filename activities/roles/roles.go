@@ -78,7 +78,7 @@ func (a *Roles) GrantRoles(ctx context.Context, in Input) (out Result, _ error) 
 		next.MayExist, next.Issuer, next.Signs = rec.Roles.MayExist, rec.Roles.Issuer, rec.Roles.Signs
 		for _, addon := range rec.Spec.Addons {
 			if next.PatchOf(addon.Name) != rec.Roles.PatchOf(addon.Name) && !rec.LacksAddon(addon.Name) {
-				rec.AddPending(cluster.Work{Kind: cluster.WorkAddon, Name: addon.Name})
+				rec.Pending.Add(cluster.Work{Kind: cluster.WorkAddon, Name: addon.Name})
 			}
 		}
 		out.Changed, rec.Roles = next.Machines != rec.Roles.Machines || !slices.Equal(next.Pods, rec.Roles.Pods), next

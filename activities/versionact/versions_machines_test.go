@@ -73,7 +73,7 @@ func TestFormerMachines(t *testing.T) {
 			}
 			kind, lost, _ := strings.Cut(tc.due, "/")
 			rec := cluster.Record{Spec: spec(tc.was)}
-			rec.AddPending(cluster.Work{Kind: cluster.WorkGroups}, cluster.Work{Kind: cluster.WorkKind(kind), Group: group, Name: lost})
+			rec.Pending.Add(cluster.Work{Kind: cluster.WorkGroups}, cluster.Work{Kind: cluster.WorkKind(kind), Group: group, Name: lost})
 			m := tc.machine
 			m.Ref = cloud.MachineRef{ID: "m", Owner: cloud.Owner{Cluster: fixture.Ref, Group: group}}
 			if got := versionact.FormerMachines(rec, spec(tc.want), []cloud.Machine{m}); len(got) > 0 != want {

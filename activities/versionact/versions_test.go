@@ -358,7 +358,7 @@ func TestCommitRecordsWhatIsDue(t *testing.T) {
 		{Kind: cluster.WorkManifest, Name: "cni"},
 		{Kind: cluster.WorkSecret, Name: "kube-system/cloud#more"},
 	}
-	if diff := cmp.Diff(want, rec.Pending); diff != "" {
+	if diff := cmp.Diff(want, []cluster.Work(rec.Pending)); diff != "" {
 		t.Errorf("due (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(in.Spec.Manifests[1:], activities.AppliedManifests(rec)); diff != "" {

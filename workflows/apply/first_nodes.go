@@ -25,7 +25,7 @@ type firstNodes struct {
 
 // areDue needs no version gate, since no older record has the entry.
 func (f *firstNodes) areDue(workflow.Context) bool {
-	return f.cluster.Resolved.Record.IsPending(cluster.WorkFirstNodes)
+	return f.cluster.Resolved.Record.Pending.Has(cluster.WorkFirstNodes)
 }
 
 func (f *firstNodes) areRetried(ctx workflow.Context) bool { return !f.planOnly && f.areDue(ctx) }

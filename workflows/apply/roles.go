@@ -52,7 +52,7 @@ func (r cloudRoles) grant(ctx workflow.Context) error {
 	if r.warn(out.Warnings); out.Changed {
 		r.planner.state.Begun, r.outcome.others = true, append(r.outcome.others, "its roles in the cloud have changed")
 	}
-	r.cluster.Resolved.Record.AddPending(cluster.WorkOn(cluster.WorkAddon, out.Addons...)...)
+	r.cluster.Resolved.Record.Pending.Add(cluster.WorkOn(cluster.WorkAddon, out.Addons...)...)
 	r.addons.tried = plan.Except(r.addons.tried, plan.Except(out.Addons, r.outcome.failedAddons))
 	return err
 }

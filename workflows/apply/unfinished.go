@@ -41,7 +41,7 @@ func (u *unfinished) comesFirst(ctx workflow.Context) bool {
 // leftBootstrap reports whether Talos' bootstrap manifests are still due: an earlier change has stopped at its last node, and this one
 // had no stage that applied them.
 func (u *unfinished) leftBootstrap(workflow.Context) bool {
-	return u.cluster.Resolved.Record.IsPending(cluster.WorkBootstrap)
+	return u.cluster.Resolved.Record.Pending.Has(cluster.WorkBootstrap)
 }
 
 // syncUnlessPruning applies them when no node has to change. If they are due and former manifests or addons have objects, it leaves that
@@ -121,7 +121,7 @@ func (u *unfinished) finishDue(ctx workflow.Context, done []cluster.Work) error 
 	if u.leftBootstrap(ctx) && !run.bootstrapSynced {
 		left = slices.Concat(left, activities.WorkUntil(cluster.WorkBootstrap))
 	}
-	if rec.IsPending(cluster.WorkFirstNodes) {
+	if rec.Pending.Has(cluster.WorkFirstNodes) {
 		left = slices.Concat(left, activities.WorkUntil(cluster.WorkFirstNodes))
 	}
 	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{

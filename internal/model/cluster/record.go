@@ -73,7 +73,7 @@ type Record struct {
 	// Roles are those of machines and pods in the cloud.
 	Roles Roles `json:"roles,omitzero"`
 	// Pending is what the recorded spec demands and no upgrade has confirmed. An upgrade that was stopped leaves it to the next one.
-	Pending []Work `json:"pending,omitempty"`
+	Pending WorkList `json:"pending,omitempty"`
 	// Unverified has "GROUP/CHECK" for each setting of machines that was changed, until a comparison has found the cluster to be as its
 	// spec says. Until then a machine without that setting fails each apply.
 	Unverified []string `json:"unverified,omitempty"`

@@ -55,14 +55,17 @@ func WorkOn(kind WorkKind, names ...string) (out []Work) {
 	return out
 }
 
-// IsPending reports whether the record has work of a kind.
-func (r Record) IsPending(kind WorkKind) bool {
-	return slices.ContainsFunc(r.Pending, func(w Work) bool { return w.Kind == kind })
+// WorkList is the pending work of a record.
+type WorkList []Work
+
+// Has reports whether there is work of a kind.
+func (l WorkList) Has(kind WorkKind) bool {
+	return slices.ContainsFunc(l, func(w Work) bool { return w.Kind == kind })
 }
 
-// AddPending adds work that the record lacks, and sorts all of it. Copies of the record do not change.
-func (r *Record) AddPending(work ...Work) {
-	all := slices.Concat(r.Pending, work)
+// Add adds work that the list lacks, and sorts all of it. Copies of the list do not change.
+func (l *WorkList) Add(work ...Work) {
+	all := slices.Concat(*l, work)
 	slices.SortStableFunc(all, func(a, b Work) int { return strings.Compare(a.String(), b.String()) })
-	r.Pending = slices.Compact(all)
+	*l = slices.Compact(all)
 }
