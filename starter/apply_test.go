@@ -187,8 +187,13 @@ func TestOlderWorkersGetNoChanges(t *testing.T) {
 	s.runWorker(t, w)
 	const update = "update ichor-worker first"
 	for _, args := range [][]string{
-		{"apply", "-f", file, "--yes"}, {"upgrade", "demo"}, {"upgrade", "demo", "--dry-run"}, {"delete", "demo", "--yes"}, {"rotate", "demo", "--yes"},
-		{"export", "demo", "--unmanage", "--yes"}, {"source", "add", "fleet", "--repository", "https://git.example/fleet.git", "--yes"},
+		{"apply", "-f", file, "--yes"},
+		{"upgrade", "demo"},
+		{"upgrade", "demo", "--dry-run"},
+		{"delete", "demo", "--yes"},
+		{"rotate", "demo", "--yes"},
+		{"export", "demo", "--unmanage", "--yes"},
+		{"source", "add", "fleet", "--repository", "https://git.example/fleet.git", "--yes"},
 	} {
 		s.ichor(t, args...).wants(t, report.ExitUnavailable, "they have version 0.8.0", update)
 	}
