@@ -165,7 +165,7 @@ func (unmarked) SetOwnerMark(context.Context, cluster.OwnerMark) error { return 
 
 // TestStoredGroupsComeBack starts a worker on the Temporal database of releases whose runs it cannot continue.
 func TestStoredGroupsComeBack(t *testing.T) {
-	for _, release := range []string{"0.1.0"} {
+	for _, release := range []string{"0.1.0", "0.7.0"} {
 		t.Run(release, func(t *testing.T) {
 			f, ctx, quiet := openFixture(t, release), t.Context(), slog.New(slog.NewTextHandler(t.Output(), nil))
 			f.must(f.store.Sources().Delete(ctx, "fleet")) // its Git server is gone

@@ -4,14 +4,19 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/people/audit"
+	"github.com/ichor-project/ichor/internal/people/signin"
+	"github.com/ichor-project/ichor/internal/process/local"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -22,6 +27,8 @@ var storedFormats = []struct {
 }{
 	{"0.1.0", []string{"records"}},
 	{"0.5.0", []string{"pending work", "backups", "sources"}},
+	{"0.7.0", []string{"ichor up", "claims", "audit trail"}},
+	{"0.8.0", []string{"tokens"}},
 }
 
 // fixture is a copy of what a release has stored.
@@ -98,7 +105,10 @@ func TestStoredOpensWhole(t *testing.T) {
 			if damaged, err := f.store.Maintenance().Check(t.Context()); err != nil || len(damaged) > 0 {
 				t.Errorf("damaged: %+v, %v", damaged, err)
 			}
-			read := map[string]int{"backups": f.readBackups(), "sources": f.readSources()}
+			read := map[string]int{
+				"backups": f.readBackups(), "sources": f.readSources(), "ichor up": f.readLocal(), "claims": f.readClaims(),
+				"audit trail": f.readTrail(), "tokens": f.readTokens(),
+			}
 			read["records"], read["pending work"] = f.readRecords() // last, since it deletes them
 			for _, format := range formats {
 				if read[format] == 0 {
@@ -187,9 +197,47 @@ func (f *fixture) readSources() (n int) {
 	return n
 }
 
+func (f *fixture) readLocal() int {
+	c, err := local.Folder(filepath.Join(f.dir, "up")).Config()
+	if f.must(err); c == nil {
+		return 0
+	}
+	f.wantWhole("local.json", f.file("up/local.json"), c)
+	return len(c.Env)
+}
+
+func (f *fixture) readClaims() int {
+	claims, err := f.store.Claims().All(f.t.Context())
+	if f.must(err); len(claims) > 0 { // the pool has one machine
+		key := slices.Max(f.keys("machines"))
+		f.wantWhole(key, f.object(key), claims[0])
+	}
+	return len(claims)
+}
+
+func (f *fixture) readTrail() int {
+	page, err := audit.New(f.store, slog.New(slog.DiscardHandler), time.Now).Read(f.t.Context(), audit.Query{})
+	if f.must(err); page.Damaged > 0 {
+		f.t.Errorf("%d entries of the trail are damaged", page.Damaged)
+	}
+	for _, key := range f.keys("audit") {
+		f.wantWhole(key, f.object(key), page.Entries)
+	}
+	return len(page.Entries)
+}
+
+func (f *fixture) readTokens() int {
+	tokens, err := signin.Tokens(f.t.Context(), f.store)
+	f.must(err)
+	for _, token := range tokens {
+		f.wantWhole(token.Name, f.object("tokens/"+token.Name), token, "hash")
+	}
+	return len(tokens)
+}
+
 // wantWhole requires that what was read has each value of a stored object, under the same name. Migrations give other names to pending work
-// and to former settings, and take paths apart.
-func (f *fixture) wantWhole(what string, stored []byte, read any) {
+// and to former settings, and take paths apart. Some names are left out.
+func (f *fixture) wantWhole(what string, stored []byte, read any, except ...string) {
 	f.t.Helper()
 	again, err := json.Marshal(read)
 	f.must(err)
@@ -198,7 +246,7 @@ func (f *fixture) wantWhole(what string, stored []byte, read any) {
 	f.eachValue(stored, func(at []string, value any) {
 		name := at[len(at)-1]
 		switch migrated := at[0] == "due" || strings.HasPrefix(at[0], "former"); {
-		case name == "schema", has[fmt.Sprint(name, "=", value)]:
+		case name == "schema", slices.Contains(except, name), has[fmt.Sprint(name, "=", value)]:
 		case migrated && strings.Contains(string(again), path.Base(fmt.Sprint(value))):
 		default:
 			f.t.Errorf("%s: %s is lost, which was %v", what, strings.Join(at, "."), value)

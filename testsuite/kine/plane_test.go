@@ -31,6 +31,7 @@ type plane struct {
 	*apiServer
 	t       *testing.T
 	dir     string
+	uid     string // of its cluster
 	base    secrets.Value
 	etcdCA  *sidero.CertificateAuthority
 	program *proc.Process
@@ -49,7 +50,7 @@ func newPlane(t *testing.T) *plane {
 	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
 	bundle, err := pki.NewBundle("v1.13", time.Now().Add(-time.Hour))
 	must(t, err)
-	p := &plane{t: t, dir: dir, path: tool(t, "ichor-kine")}
+	p := &plane{t: t, dir: dir, uid: demo.UID, path: tool(t, "ichor-kine")}
 	p.base, err = machineconfig.RenderBase(machineconfig.RenderRequest{
 		Bundle: bundle, Cluster: demo, Role: cluster.RoleControlPlane, Endpoint: "https://endpoint.invalid:6443",
 		Spec: cluster.Spec{
@@ -83,7 +84,7 @@ func (p *plane) serving(db secrets.Database) *plane {
 func (p *plane) start(db secrets.Database) {
 	t := p.t
 	t.Helper()
-	config, err := machineconfig.WithKine(p.base, machineconfig.Kine{ClusterUID: demo.UID, Image: "ichor-kine:v1", Database: db, Generation: p.generation})
+	config, err := machineconfig.WithKine(p.base, machineconfig.Kine{ClusterUID: p.uid, Image: "ichor-kine:v1", Database: db, Generation: p.generation})
 	must(t, err)
 	cfg, err := configloader.NewFromBytes(config.Reveal())
 	must(t, err)

@@ -53,7 +53,7 @@ func (in *installation) keepLocal(ctx context.Context) error {
 	if _, down := in.alone(context.WithoutCancel(ctx), "down"); errors.Join(err, down) != nil {
 		return errors.Join(err, down)
 	}
-	files, _ := filepath.Glob(filepath.Join(in.dir, "person", ".local", "share", "ichor", "local.*")) // the pattern is right
+	files, _ := filepath.Glob(filepath.Join(in.dir, "person", ".local", "share", "ichor", "local", "local.*")) // the pattern is right
 	for _, file := range files {
 		body, unread := os.ReadFile(file)
 		body = regexp.MustCompile(`"/[^"]*/(ichor|ichor-worker|temporal|tools)"`).ReplaceAll(body, []byte(`"/usr/local/bin/$1"`))
