@@ -115,15 +115,12 @@ func TestQuietClusterCostsLittle(t *testing.T) {
 		rests(l)
 
 		l.Say("A machine that no node tells of is found by the monitor's comparison, wherever in the hour it appears.")
-		// The cluster's uid decides when sweeps run, and one would delete that machine first.
-		l.Must(l.Client.ScheduleClient().GetHandle(l.T.Context(), cluster.SweepID(lives.Demo)).Pause(l.T.Context(), client.SchedulePauseOptions{}))
 		for range 2 {
 			orphan := l.World.AddOrphan(l.Names(lives.Workers)[0])
 			if time.Sleep(reconcileInterval + time.Second); len(l.WorkerGroup().Unknown) != 1 {
 				l.T.Fatalf("the group does not know of %s", orphan)
 			}
-			l.World.Vanish(orphan)
-			time.Sleep(2*reconcileInterval + 7*time.Minute)
+			time.Sleep(time.Hour + 2*reconcileInterval + 7*time.Minute) // the second sweep deletes it, whenever the first one runs
 		}
 	})
 }
