@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -221,7 +222,8 @@ func (f *fixture) readTrail() int {
 		f.t.Errorf("%d entries of the trail are damaged", page.Damaged)
 	}
 	for _, key := range f.keys("audit") {
-		f.wantWhole(key, f.object(key), page.Entries)
+		// A request is stored when it begins, and again with its outcome. Readers get one entry.
+		f.wantWhole(key, bytes.Replace(f.object(key), []byte(`"outcome":"unknown"`), []byte(`"outcome":""`), 1), page.Entries)
 	}
 	return len(page.Entries)
 }
