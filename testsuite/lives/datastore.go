@@ -23,8 +23,9 @@ const (
 const (
 	RestoredURL  = "env:RESTORED_URL"
 	RestoredKine = "  datastore: kine\n  kine: {url: '" + RestoredURL + "', image: 'registry.example.com/ichor-kine:v1'}\n"
-	// Objects that no spec has, so that only the database or a backup can bring them back.
-	ShopObject, LastObject = "Namespace shop", "Namespace last"
+	// ShopObject and LastObject are in no spec, so that only the database or a backup can bring them back.
+	ShopObject = "Namespace shop"
+	LastObject = "Namespace last"
 )
 
 func KineLines(datastore string) string {

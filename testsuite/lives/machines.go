@@ -75,9 +75,10 @@ func (l *Life) WantGroupOfWorkers(target int) {
 }
 
 const (
-	OldOffice, NewOffice = "127.0.0.1", "203.0.113.7"
-	NewAdmins            = "network.adminCIDRs: [" + NewOffice + "/32]"
-	LockedOut            = "probably locked out"
+	OldOffice = "127.0.0.1"
+	NewOffice = "203.0.113.7"
+	NewAdmins = "network.adminCIDRs: [" + NewOffice + "/32]"
+	LockedOut = "probably locked out"
 )
 
 // WantOnlyNewOffice requires a cluster that works from the new address, and admits the old one nowhere.

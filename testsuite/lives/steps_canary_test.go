@@ -28,7 +28,7 @@ func (w *drawnWaves) reachesCanary() (canary string) {
 func (w *drawnWaves) pinEarly() {
 	w.Say("The file of %s takes back the change of the base.", early)
 	w.pinned, w.withoutEarly[w.File.shared()] = true, true
-	w.Life.Commit(w.World.Repository(Fleet).Commit)
+	w.Commit(w.World.Repository(Fleet).Commit)
 }
 
 func (l *Life) revertCanary() {

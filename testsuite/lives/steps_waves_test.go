@@ -75,7 +75,7 @@ func (l *Life) editSibling() {
 func (w *drawnWaves) edit(sibling string) {
 	w.Say("The file of %s is edited.", sibling)
 	w.own[sibling]++
-	w.Life.Commit(w.World.Repository(Fleet).Commit)
+	w.Commit(w.World.Repository(Fleet).Commit)
 }
 
 func (l *Life) pauseFleet() {

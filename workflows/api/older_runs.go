@@ -15,9 +15,10 @@ import (
 const (
 	// ReleaseMarker is the change id of the version marker that says which runbook.Release a run follows. It is the first command of a run.
 	ReleaseMarker = "release"
-	// OldestRelease is the oldest runbook.Release whose runs workers replay, and OlderRunText says of a run that it is older.
+	// OldestRelease is the oldest runbook.Release whose runs workers replay.
 	OldestRelease = 2
-	OlderRunText  = "was started by a release before 0.8.0 and cannot continue"
+	// OlderRunText says of a run that it is older.
+	OlderRunText = "was started by a release before 0.8.0 and cannot continue"
 	// MemoTakeover marks a run by which a worker of 0.8.0 continued one of an older release. Later runs only inherit it.
 	MemoTakeover = "ichorTakeover"
 )

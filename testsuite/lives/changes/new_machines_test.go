@@ -25,7 +25,7 @@ func encrypts(config string) bool { return strings.Contains(config, "systemDiskE
 
 func tellOfVolumes(t *testing.T, f lives.File, story func(lives.Volumes)) {
 	synctest.Test(t, func(t *testing.T) {
-		v := lives.Volumes{lives.NewLife(t, nil), map[string]bool{}}
+		v := lives.Volumes{Life: lives.NewLife(t, nil), Born: map[string]bool{}}
 		defer func() {
 			if t.Failed() {
 				t.Log(v.Story())

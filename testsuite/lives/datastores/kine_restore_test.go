@@ -167,9 +167,9 @@ func TestKineRestore(t *testing.T) {
 		// The cluster is healthy.
 		key := s.backUp()
 		s.db.SetObject(lives.ShopObject, false)
-		s.Life.DamageBackup(key, lives.FlippedBackup)
+		s.DamageBackup(key, lives.FlippedBackup)
 		s.refuses("restore demo --yes --snapshot "+key, "damaged")
-		s.Life.DamageBackup(key, lives.FlippedBackup) // back
+		s.DamageBackup(key, lives.FlippedBackup) // back
 		old := s.Record().BootstrapMachine
 		s.cancelWhen("restore demo --snapshot "+key, "the API is back", func() bool { return s.Record().BootstrapMachine != old && s.World.Quorum(lives.Demo) })
 		s.db.SetObject(lives.LastObject, true)

@@ -36,7 +36,7 @@ func beforeSQLite(t *testing.T, story func(*replicated)) {
 			return a
 		}
 		story(s)
-		wantNoPassword(s.stricken.Life, said...)
+		wantNoPassword(s.Life, said...)
 	})
 }
 

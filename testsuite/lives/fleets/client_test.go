@@ -91,7 +91,7 @@ func answersAsDirectly(p *lives.Laptop) {
 		direct, served = served, nil
 		for _, command := range changes {
 			a := run(strings.Fields(command)...)
-			served = append(served, lives.Answer{a.Code, varying.ReplaceAllString(a.Out, "_"), varying.ReplaceAllString(a.ErrOut, "_")})
+			served = append(served, lives.Answer{Code: a.Code, Out: varying.ReplaceAllString(a.Out, "_"), ErrOut: varying.ReplaceAllString(a.ErrOut, "_")})
 			time.Sleep(time.Second)
 		}
 	}

@@ -95,7 +95,7 @@ func mostAtOnce(runs []lives.FleetRun) (most int) {
 	for _, r := range runs {
 		n := 0
 		for _, other := range runs {
-			n += lives.When(lives.Span{other.Started, other.Closed}.Has(r.Started), 1)
+			n += lives.When(lives.Span{From: other.Started, To: other.Closed}.Has(r.Started), 1)
 		}
 		most = max(most, n)
 	}

@@ -194,7 +194,7 @@ func TestImportIsAbandoned(t *testing.T) {
 		f.Says(false, "apply --yes -f "+f.File(), "its import has not finished")
 		f.Does("delete demo --yes")
 		wantNothingLeft(f)
-		startAgain(f.Pool.Life, id)
+		startAgain(f.Life, id)
 		f.Until("the run ends", f.Idle)
 		wantNothingLeft(f)
 	})

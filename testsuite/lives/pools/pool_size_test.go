@@ -70,10 +70,10 @@ func measureImport(t *testing.T, nodes int) importCost {
 		f.LogIn("os:admin")
 		f.Imports, f.Before = p.World.Reader(), len(p.World.Events())
 		runtime.GC()
-		began, before := time.Now(), spent(f.Pool.Life)
+		began, before := time.Now(), spent(f.Life)
 		f.Does(f.First(lives.Demo))
 		f.Does(f.Second(), fmt.Sprintf("none of its %d nodes", nodes))
-		after := spent(f.Pool.Life)
+		after := spent(f.Life)
 		out.Processor, out.Allocated = after.Processor-before.Processor, after.Allocated-before.Allocated
 		var histories lives.Sized
 		f.Weigh(&histories, began)

@@ -34,7 +34,7 @@ func TestResources(t *testing.T) {
 	} {
 		g := cluster.NodeGroup{Name: "g", Flavor: "f", Max: 1, Resources: map[string]string{tc.name: tc.text}}
 		problems := ExternalGroup(g, "g")
-		if problems.Has("g.resources") != (tc.want == refused) || tc.want != refused && g.Amounts()[0] != (cluster.Amount{tc.name, tc.want}) {
+		if problems.Has("g.resources") != (tc.want == refused) || tc.want != refused && g.Amounts()[0] != (cluster.Amount{Name: tc.name, Value: tc.want}) {
 			t.Errorf("%s: %s is %v, with problems %v", tc.name, tc.text, g.Amounts(), problems)
 		}
 	}
