@@ -170,7 +170,7 @@ func TestLateRefusalOfAReplacement(t *testing.T) {
 	}
 	replacing("it cannot be deleted", func(l *lives.Life, first string) {
 		l.World.RefuseLate(world.Refusals{Of: first, Count: 1, Why: cloudError})
-		l.World.RefuseDeletion(first)
+		l.World.Fail("DeleteMachine", first, fault.New(fault.Conflict, "delete machine "+first, "it is changing"))
 	})
 	replacing("it has joined etcd while no worker looked", func(l *lives.Life, first string) {
 		time.Sleep(3 * time.Second)

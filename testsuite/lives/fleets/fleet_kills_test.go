@@ -50,7 +50,7 @@ func killedAtEachStep(f *lives.FleetLife, moments []string, story func()) {
 		f.StartWorker()
 	}
 	f.Options.ConnectionOptions.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(k.call)}
-	f.World.ObserveWrites(k.write)
+	unhook := f.World.Intercept(k.write)
 	restart()
 	ctx, end := context.WithCancel(f.T.Context())
 	var killing sync.WaitGroup
@@ -67,7 +67,7 @@ func killedAtEachStep(f *lives.FleetLife, moments []string, story func()) {
 	defer func() {
 		end()
 		killing.Wait()
-		f.World.ObserveWrites(nil)
+		unhook()
 		f.Options.ConnectionOptions.DialOptions = nil
 		restart()
 		k.mu.Lock() // calls of the killed worker may still arrive
@@ -107,11 +107,12 @@ func sourceActivity(ctx context.Context) string {
 	return activity.GetInfo(ctx).ActivityType.Name
 }
 
-func (k *killer) write(ctx context.Context, key string, after bool) {
-	side, folder := map[bool]string{false: "before ", true: "after "}[after], strings.Split(key, "/")[0]
-	if name := sourceActivity(ctx); name != "" && k.kills(side+name+" writes to "+folder) {
+func (k *killer) write(ctx context.Context, c world.Call) error {
+	side, folder := map[bool]string{false: "before ", true: "after "}[c.Done], strings.Split(c.Target, "/")[0]
+	if name := sourceActivity(ctx); name != "" && c.Method == "Write" && k.kills(side+name+" writes to "+folder) {
 		<-ctx.Done()
 	}
+	return nil
 }
 
 // call is an interceptor of the worker's calls to Temporal.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
 func TestPoolConsentsRepeatAndRace(t *testing.T) {
@@ -24,11 +25,12 @@ func TestPoolConsentsRepeatAndRace(t *testing.T) {
 		// The second command runs after the first has read the claim, and before it writes.
 		overtake := func(first, second string) {
 			var begun atomic.Bool
-			p.World.ObserveWrites(func(_ context.Context, key string, after bool) {
-				if !after && strings.Contains(key, "machines/") && !begun.Swap(true) {
+			defer p.World.Intercept(func(_ context.Context, c world.Call) error {
+				if c.Method == "Write" && strings.Contains(c.Target, "machines/") && !begun.Swap(true) {
 					p.Does(allow + second)
 				}
-			})
+				return nil
+			})()
 			p.Says(false, allow+first, "nothing was stored; run the same command again")
 		}
 		p.Does(lives.ApplyFile)

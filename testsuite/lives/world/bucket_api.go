@@ -31,8 +31,8 @@ type replicaAPI struct {
 }
 
 // call reports a lost answer as Unavailable, since every call may be repeated.
-func (a replicaAPI) call(ctx context.Context, how func(context.Context, func() error) error, f func() error) error {
-	err := how(ctx, func() error {
+func (a replicaAPI) call(ctx context.Context, how func(line, context.Context, func() error) error, f func() error) error {
+	err := how(a.b.w.to(ToBucket, a.folder), ctx, func() error {
 		if err := a.b.connect(a.db); err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func (a replicaAPI) generation(n int) *generation {
 }
 
 func (a replicaAPI) restored(ctx context.Context, n int, use func(*generation)) error {
-	return a.call(ctx, a.b.w.read, func() error {
+	return a.call(ctx, line.read, func() error {
 		g := a.generation(n)
 		if g.state == nil || len(g.state.objects) == 0 {
 			return &fault.Error{Kind: fault.Invalid, Reason: fault.DamagedReplica, Message: "the replica " + g.Address + " is empty"}
@@ -63,7 +63,7 @@ func (a replicaAPI) restored(ctx context.Context, n int, use func(*generation)) 
 }
 
 func (a replicaAPI) fill(ctx context.Context, n int, with func() *kubeState) error {
-	return a.call(ctx, a.b.w.write, func() error {
+	return a.call(ctx, line.write, func() error {
 		g := a.generation(n)
 		if a.b.generations[g.Address] != nil {
 			a.b.w.violations = append(a.b.w.violations, "the replica "+g.Address+" is filled twice")
@@ -74,11 +74,11 @@ func (a replicaAPI) fill(ctx context.Context, n int, with func() *kubeState) err
 }
 
 func (a replicaAPI) Probe(ctx context.Context) error {
-	return a.call(ctx, a.b.w.read, func() error { return nil })
+	return a.call(ctx, line.read, func() error { return nil })
 }
 
 func (a replicaAPI) Risks(ctx context.Context, _ int) (out []live.DatabaseRisk, err error) {
-	err = a.call(ctx, a.b.w.read, func() error {
+	err = a.call(ctx, line.read, func() error {
 		out = a.b.risks
 		return nil
 	})
@@ -86,7 +86,7 @@ func (a replicaAPI) Risks(ctx context.Context, _ int) (out []live.DatabaseRisk, 
 }
 
 func (a replicaAPI) Generations(ctx context.Context) (out []int, err error) {
-	err = a.call(ctx, a.b.w.read, func() error {
+	err = a.call(ctx, line.read, func() error {
 		for address, g := range a.b.generations {
 			if strings.HasPrefix(address, a.folder) {
 				out = append(out, g.Generation)
@@ -100,7 +100,7 @@ func (a replicaAPI) Generations(ctx context.Context) (out []int, err error) {
 
 func (a replicaAPI) Inspect(ctx context.Context, n int) (cluster.ReplicaState, error) {
 	out := cluster.ReplicaState{Address: a.folder + strconv.Itoa(n), Generation: n}
-	err := a.call(ctx, a.b.w.read, func() error {
+	err := a.call(ctx, line.read, func() error {
 		out = a.generation(n).ReplicaState
 		return nil
 	})
@@ -120,7 +120,7 @@ func (a replicaAPI) Snapshot(ctx context.Context, n int, to io.Writer) error {
 }
 
 func (a replicaAPI) Close(ctx context.Context, n int) error {
-	return a.call(ctx, a.b.w.write, func() error {
+	return a.call(ctx, line.write, func() error {
 		g := a.generation(n)
 		g.Closed, g.closedAt, a.b.generations[g.Address] = true, cmp.Or(g.closedAt, time.Now()), g
 		a.b.w.after(closeTime, func() {})
@@ -152,14 +152,14 @@ func (a replicaAPI) Load(ctx context.Context, n int, write func(io.Writer) error
 }
 
 func (a replicaAPI) Keep(ctx context.Context) error {
-	return a.call(ctx, a.b.w.write, func() error {
+	return a.call(ctx, line.write, func() error {
 		a.b.kept[a.folder] = true
 		return nil
 	})
 }
 
 func (a replicaAPI) Drop(ctx context.Context) error {
-	return a.call(ctx, a.b.w.write, func() error {
+	return a.call(ctx, line.write, func() error {
 		maps.DeleteFunc(a.b.generations, func(address string, _ *generation) bool {
 			return strings.HasPrefix(address, a.folder) && !a.b.kept[a.folder]
 		})

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
@@ -41,18 +40,6 @@ func (w *World) RefuseLate(r Refusals) { w.change(func() { w.cloud.refusals = r 
 func (w *World) EndAsRefused(name string, why cloud.Refusal) {
 	w.strike(name, func(m *machine) { m.Refusal = why })
 	w.Vanish(name)
-}
-
-// RefuseDeletion makes the cloud answer each deletion of a machine with the error for a busy one.
-func (w *World) RefuseDeletion(name string) {
-	w.change(func() {
-		w.cloud.disturb = func(r request) cloudtest.Effect {
-			if r.call == cloudtest.DeleteMachine && strings.HasSuffix(r.op, name) {
-				return cloudtest.Busy
-			}
-			return ""
-		}
-	})
 }
 
 // start powers a new machine on, unless the cloud refuses it.

@@ -41,7 +41,7 @@ func (a account) EnsureImage(ctx context.Context, req cloud.EnsureImageRequest) 
 	case err != nil || found == nil && !req.Create:
 		return cloud.ImageResult{}, err
 	case found == nil:
-		err = a.send(ctx, request{"import image " + req.Spec.Name, httpcall.Create, cloudtest.CreateImage}, func(cloudtest.Effect) error {
+		err = a.send(ctx, request{"import image " + req.Spec.Name, req.Spec.Name, httpcall.Create, cloudtest.CreateImage}, func(cloudtest.Effect) error {
 			seen = a.w.startImport(req.Spec, uid)
 			return nil
 		})

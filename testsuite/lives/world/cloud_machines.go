@@ -174,7 +174,7 @@ func (a account) EnsureMachine(ctx context.Context, req cloud.EnsureMachineReque
 // create sends a create. It takes effect later, also if its caller is gone by then.
 func (a account) create(ctx context.Context, op string, req cloud.EnsureMachineRequest) (cloud.MachineResult, error) {
 	var made cloud.Machine
-	err := a.send(ctx, request{op, httpcall.Create, cloudtest.CreateMachine}, func(e cloudtest.Effect) error {
+	err := a.send(ctx, request{op, req.Spec.Name, httpcall.Create, cloudtest.CreateMachine}, func(e cloudtest.Effect) error {
 		m, err := a.build(op, req)
 		if err != nil {
 			return err
@@ -289,7 +289,7 @@ func (a account) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (bool,
 
 // remove requests the deletion of a machine. The cloud refuses while the machine is being created or deleted.
 func (a account) remove(ctx context.Context, which cloud.Machine) error {
-	r := request{"delete machine " + which.Name, httpcall.Remove, cloudtest.DeleteMachine}
+	r := request{"delete machine " + which.Name, which.Name, httpcall.Remove, cloudtest.DeleteMachine}
 	return a.send(ctx, r, func(cloudtest.Effect) error {
 		m := a.w.byCloudID(which.Ref.Cloud)
 		if m == nil {

@@ -14,8 +14,8 @@ const retryAfter = 2 * time.Second
 
 // request is one request of the provider to the cloud.
 type request struct {
-	op   string
-	verb httpcall.Verb
+	op, target string
+	verb       httpcall.Verb
 	// call is empty unless a fault can name it.
 	call cloudtest.Call
 }
@@ -56,10 +56,11 @@ func (w *World) refusal(r request, e cloudtest.Effect) error {
 
 // send sends a request, which f processes with the world's lock. f carries out the effects that are particular to its call.
 func (a account) send(ctx context.Context, r request, f func(cloudtest.Effect) error) error {
-	by, takes := a.w.process, answerTime
+	to := a.w.to(ToCloud, r.target)
+	by, takes := to.process, answerTime
 	switch {
 	case r.verb == httpcall.Read:
-		by = a.w.read
+		by = to.read
 	case r.call == cloudtest.CreateMachine:
 		takes = createTime
 	}

@@ -154,7 +154,7 @@ func (k resourceKind) create(ctx context.Context, req cloud.EnsureResourceReques
 			return out, err
 		}
 	}
-	err = k.a.send(ctx, request{op, httpcall.Create, cloudtest.CreateResource}, func(cloudtest.Effect) error {
+	err = k.a.send(ctx, request{op, s.Name, httpcall.Create, cloudtest.CreateResource}, func(cloudtest.Effect) error {
 		if out.Parent != "" && w.resourceByID(out.Parent) == nil {
 			return fault.New(fault.Invalid, op, "there is no %s %s", k.within, out.Parent)
 		}

@@ -174,7 +174,7 @@ func (a databaseAPI) on(db secrets.Database, f func(*Database) error) func() err
 
 // write reports a lost answer as Unavailable, since every call may be repeated.
 func (a databaseAPI) write(ctx context.Context, db secrets.Database, f func(*Database) error) error {
-	err := a.w.write(ctx, a.on(db, f))
+	err := a.w.to(ToDatabase, db.Address()).write(ctx, a.on(db, f))
 	if fault.Is(err, fault.Ambiguous) {
 		return fault.Wrap(fault.Unavailable, "call the database", err)
 	}
@@ -182,7 +182,7 @@ func (a databaseAPI) write(ctx context.Context, db secrets.Database, f func(*Dat
 }
 
 func (a databaseAPI) Inspect(ctx context.Context, db secrets.Database) (out live.DatabaseState, err error) {
-	err = a.w.read(ctx, a.on(db, func(d *Database) error {
+	err = a.w.to(ToDatabase, db.Address()).read(ctx, a.on(db, func(d *Database) error {
 		out = d.describe(db)
 		return nil
 	}))
@@ -215,7 +215,7 @@ func (a databaseAPI) Drop(ctx context.Context, db secrets.Database, ref cluster.
 }
 
 func (a databaseAPI) Same(ctx context.Context, one, other secrets.Database) (same bool, err error) {
-	err = a.w.read(ctx, a.on(one, func(d *Database) error {
+	err = a.w.to(ToDatabase, one.Address()).read(ctx, a.on(one, func(d *Database) error {
 		o, err := a.w.connect(other)
 		same = d == o
 		return err
@@ -225,7 +225,7 @@ func (a databaseAPI) Same(ctx context.Context, one, other secrets.Database) (sam
 
 func (a databaseAPI) Snapshot(ctx context.Context, db secrets.Database, ref cluster.Ref, to io.Writer) error {
 	var s cluster.EtcdSnapshot
-	if err := a.w.read(ctx, a.on(db, func(d *Database) error {
+	if err := a.w.to(ToDatabase, db.Address()).read(ctx, a.on(db, func(d *Database) error {
 		if d.damaged {
 			return fault.New(fault.Invalid, "", "the database %s is damaged: invalid page", db.Address())
 		}

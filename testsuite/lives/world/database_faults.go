@@ -105,7 +105,7 @@ func (w *World) HoldWatches(on bool, names ...string) {
 
 func (a databaseAPI) Probe(ctx context.Context, db secrets.Database) error {
 	var why fault.Reason
-	if err := a.w.read(ctx, a.on(db, func(d *Database) error { why = d.stall; return nil })); err != nil || why == "" {
+	if err := a.w.to(ToDatabase, db.Address()).read(ctx, a.on(db, func(d *Database) error { why = d.stall; return nil })); err != nil || why == "" {
 		return err
 	}
 	<-ctx.Done()
@@ -114,7 +114,7 @@ func (a databaseAPI) Probe(ctx context.Context, db secrets.Database) error {
 }
 
 func (a databaseAPI) RequireSessions(ctx context.Context, db secrets.Database) error {
-	return a.w.read(ctx, a.on(db, func(*Database) error {
+	return a.w.to(ToDatabase, db.Address()).read(ctx, a.on(db, func(*Database) error {
 		if strings.HasPrefix(db.Address(), SharingPooler) {
 			return fault.New(fault.Invalid, "", "%s: the database %s is behind a pooler that shares sessions", cluster.KineURLField, db.Address())
 		}

@@ -41,6 +41,6 @@
 //
 // A Helm release has its values and no objects, so it has no hooks and is always healthy.
 //
-// A test causes faults (faults.go) and reads the state (observe.go), the acts of Ichor (events.go) and the promises that these
-// have broken (promises.go, pool_promises.go).
+// A test causes faults (faults.go), sees, fails or holds single calls (calls.go), and reads the state (observe.go), the acts of Ichor (events.go)
+// and the promises that these have broken (promises.go, pool_promises.go).
 package world

@@ -128,7 +128,7 @@ func (w *World) Reader() Reader { return Reader{machineAPI{w}} }
 
 // FirstConfig returns the config of a node to a talosconfig of its cluster.
 func (r Reader) FirstConfig(ctx context.Context, login talos.Login, address string) (out secrets.Value, err error) {
-	err = r.w.read(ctx, func() error {
+	err = r.w.toNode(address).read(ctx, func() error {
 		m := firstOf(r.w.machines, func(m *machine) bool { return m.certified && r.w.reaches(m, address) })
 		if m == nil || !m.active.talosCAs.admit(authoritiesOf(login.CA)) {
 			return fault.New(fault.Unavailable, "dial machine API", "%s does not answer", address)

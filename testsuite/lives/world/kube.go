@@ -28,12 +28,12 @@ type kubeClients struct{ w *World }
 func (k kubeClients) Open(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (activities.KubeAPI, error) {
 	k.w.rename(rec)
 	client, err := k.w.configs.client(bundle)
-	return kubeAPI{k.w, rec.Ref, client, node}, err
+	return kubeAPI{w: k.w, of: rec.Ref, client: client, address: node}, err
 }
 
 func (k kubeClients) OpenRotation(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (rotate.RotationAPI, error) {
 	client, err := k.w.configs.client(bundle)
-	return kubeAPI{k.w, rec.Ref, client, node}, err
+	return kubeAPI{w: k.w, of: rec.Ref, client: client, address: node}, err
 }
 
 func (kubeClients) OpenKubeconfig(context.Context, secrets.Value) (activities.KubeAPI, error) {
@@ -46,7 +46,11 @@ type kubeAPI struct {
 	of      cluster.Ref
 	client  trust
 	address string
+	// about is the Node object of the present call.
+	about string
 }
+
+func (k kubeAPI) line() line { return k.w.to(ToKube, k.about) }
 
 // server returns the control plane that answers.
 func (k kubeAPI) server() (*machine, error) {
@@ -77,12 +81,12 @@ func (k kubeAPI) on(f func(*kubeState) error) func() error {
 }
 
 func (k kubeAPI) read(ctx context.Context, f func(*kubeState) error) error {
-	return k.w.read(ctx, k.on(f))
+	return k.line().read(ctx, k.on(f))
 }
 
 // write reports a lost answer as Unavailable, since every call of the client may be repeated.
 func (k kubeAPI) write(ctx context.Context, f func(*kubeState) error) error {
-	err := k.w.write(ctx, func() error {
+	err := k.line().write(ctx, func() error {
 		m, err := k.server()
 		if err == nil {
 			err = m.rejectsWrites()

@@ -24,7 +24,7 @@ func (w *World) RefuseWrites(name string, on bool) {
 }
 
 func (k kubeAPI) CommitWrite(ctx context.Context) error {
-	return k.w.read(ctx, func() error { // it leaves nothing
+	return k.line().read(ctx, func() error { // it leaves nothing
 		m, err := k.server()
 		if err == nil && m.readOnly {
 			err = fault.New(fault.Unavailable, "create a Lease", "etcdserver: request timed out")
@@ -43,7 +43,7 @@ func (k kubeAPI) WatchWrite(ctx context.Context) error {
 	if err := k.CommitWrite(ctx); err != nil {
 		return err
 	}
-	return k.w.read(ctx, func() error {
+	return k.line().read(ctx, func() error {
 		m, err := k.server()
 		if err == nil && k.w.faults[LeaseWebhookDown] {
 			err = fault.New(fault.Unavailable, "renew a Lease", "failed calling webhook")

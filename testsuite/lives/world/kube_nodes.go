@@ -25,6 +25,7 @@ func (s *kubeState) node(id live.NodeID) (*nodeObject, error) {
 }
 
 func (k kubeAPI) readNode(ctx context.Context, name string, f func(*nodeObject)) error {
+	k.about = name
 	return k.read(ctx, func(s *kubeState) error {
 		n, err := s.node(live.NodeID{Name: name})
 		if err == nil {
@@ -35,6 +36,7 @@ func (k kubeAPI) readNode(ctx context.Context, name string, f func(*nodeObject))
 }
 
 func (k kubeAPI) changeNode(ctx context.Context, id live.NodeID, f func(*kubeState, *nodeObject) error) error {
+	k.about = id.Name
 	return k.write(ctx, func(s *kubeState) error {
 		n, err := s.node(id)
 		if err != nil {

@@ -30,7 +30,7 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 			return out, err
 		}
 	}
-	err = a.w.read(ctx, func() error {
+	err = a.w.toNode(address).read(ctx, func() error {
 		if b := a.w.boxAt(address); b != nil && b.waits {
 			out = b.inMaintenance(a.w.worker)
 		} else if b != nil && b.answersFromISO() && !bundle.Empty() && b.node.active.talosCAs.admit(client.talosCAs) {
@@ -94,7 +94,7 @@ func (a machineAPI) Configure(ctx context.Context, address, fingerprint string, 
 	if err != nil {
 		return err
 	}
-	return a.w.write(ctx, func() error {
+	return a.w.toNode(address).write(ctx, func() error {
 		b := a.w.boxAt(address)
 		switch {
 		case b == nil || !b.waits:

@@ -67,7 +67,7 @@ type prometheusOf struct{ k kubeAPI }
 
 func (p prometheusOf) RoundTrip(req *http.Request) (*http.Response, error) {
 	var a Answer
-	err := p.k.w.read(req.Context(), func() error {
+	err := p.k.line().read(req.Context(), func() error {
 		if a = p.k.w.prometheus.answer(p.k.of.Name, req.URL.Query().Get("query")); a.stopped {
 			return errors.New("connection refused")
 		}

@@ -117,7 +117,7 @@ func (k kubeAPI) RootPublished(ctx context.Context, authority []byte) error {
 }
 
 func (k kubeAPI) TokenKeys(ctx context.Context) (accepted []string, signing string, err error) {
-	err = k.w.read(ctx, func() error {
+	err = k.line().read(ctx, func() error {
 		m, err := k.server()
 		if err == nil {
 			accepted, signing = m.services.tokenKeys, m.services.tokenKeys[0]

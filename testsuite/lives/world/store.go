@@ -40,13 +40,15 @@ type opener struct{}
 
 func (opener) OpenBucketURL(_ context.Context, u *url.URL) (*blob.Bucket, error) {
 	w := current.Load()
-	if u.Host == copiedHost {
-		return blob.NewBucket(bucket{objects: w.stores.copied, away: func() bool { return false }}), nil
+	switch u.Host {
+	case usedHost:
+		return blob.NewBucket(bucket{objects: w.stores.objects, w: w}), nil
+	case observedHost:
+		return blob.NewBucket(bucket{objects: w.stores.objects}), nil
+	case copiedHost:
+		return blob.NewBucket(bucket{objects: w.stores.copied}), nil
 	}
-	if u.Host != usedHost && u.Host != observedHost {
-		return nil, errors.New("no such bucket")
-	}
-	return blob.NewBucket(bucket{objects: w.stores.objects, away: func() bool { return u.Host == usedHost && w.has(StoreAway) }}), nil
+	return nil, errors.New("no such bucket")
 }
 
 func (w *World) openStores() {
@@ -78,12 +80,6 @@ func (w *World) Store() *store.Store { return w.stores.used }
 
 // Observed returns the store for the test. It is never away.
 func (w *World) Observed() *store.Store { return w.stores.observed }
-
-// WriteObserver is called with the writer's context before an object is written, and again afterwards. It may block the writer.
-type WriteObserver func(ctx context.Context, key string, after bool)
-
-// ObserveWrites sets the observer of the store; nil for none.
-func (w *World) ObserveWrites(o WriteObserver) { w.stores.objects.onWrite.Store(&o) }
 
 // StoreKeys returns the keys of all objects in the store, sorted.
 func (w *World) StoreKeys() []string {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"gocloud.dev/blob/driver"
@@ -18,8 +17,6 @@ import (
 type objects struct {
 	mu  sync.Mutex
 	all map[string]stored
-	// onWrite may be nil.
-	onWrite atomic.Pointer[WriteObserver]
 }
 
 type stored struct {
@@ -31,19 +28,26 @@ type stored struct {
 type bucket struct {
 	driver.Bucket
 	objects *objects
-	away    func() bool
+	// w is nil for one that has neither faults nor hooks.
+	w *World
 }
 
-func (b bucket) with(ctx context.Context, f func(all map[string]stored) error) error {
-	if b.away() {
-		return errors.New("connection refused")
+func (b bucket) with(ctx context.Context, method, key string, f func(all map[string]stored) error) error {
+	effect := func() error {
+		if b.w != nil && b.w.has(StoreAway) {
+			return errors.New("connection refused")
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		b.objects.mu.Lock()
+		defer b.objects.mu.Unlock()
+		return f(b.objects.all)
 	}
-	if err := ctx.Err(); err != nil {
-		return err
+	if b.w == nil {
+		return effect()
 	}
-	b.objects.mu.Lock()
-	defer b.objects.mu.Unlock()
-	return f(b.objects.all)
+	return line{b.w, Call{System: ToStore, Method: method, Target: key, Writes: method == "Write" || method == "Delete"}}.intercepted(ctx, effect)
 }
 
 func (bucket) ErrorCode(err error) gcerrors.ErrorCode {
@@ -60,7 +64,7 @@ func (bucket) Close() error { return nil }
 
 func (b bucket) ListPaged(ctx context.Context, opts *driver.ListOptions) (*driver.ListPage, error) {
 	var page driver.ListPage
-	err := b.with(ctx, func(all map[string]stored) error {
+	err := b.with(ctx, "List", opts.Prefix, func(all map[string]stored) error {
 		for key, o := range all {
 			if strings.HasPrefix(key, opts.Prefix) {
 				page.Objects = append(page.Objects, &driver.ListObject{Key: key, ModTime: o.at, Size: int64(len(o.body))})
@@ -73,14 +77,14 @@ func (b bucket) ListPaged(ctx context.Context, opts *driver.ListOptions) (*drive
 }
 
 func (b bucket) Delete(ctx context.Context, key string, _ *driver.DeleteOptions) error {
-	return b.with(ctx, func(all map[string]stored) error {
+	return b.with(ctx, "Delete", key, func(all map[string]stored) error {
 		delete(all, key)
 		return nil
 	})
 }
 
 func (b bucket) NewRangeReader(ctx context.Context, key string, _, _ int64, _ *driver.ReaderOptions) (r driver.Reader, err error) {
-	err = b.with(ctx, func(all map[string]stored) error {
+	err = b.with(ctx, "Read", key, func(all map[string]stored) error {
 		o, ok := all[key]
 		if !ok {
 			return fs.ErrNotExist
@@ -103,11 +107,7 @@ func (reader) Close() error                           { return nil }
 func (b bucket) NewTypedWriter(ctx context.Context, key, _ string, opts *driver.WriterOptions) (driver.Writer, error) {
 	w := &writer{}
 	w.close = func() error {
-		if observe := b.objects.onWrite.Load(); observe != nil && *observe != nil {
-			(*observe)(ctx, key, false)
-			defer (*observe)(ctx, key, true)
-		}
-		return b.with(ctx, func(all map[string]stored) error {
+		return b.with(ctx, "Write", key, func(all map[string]stored) error {
 			if _, exists := all[key]; exists && opts.IfNotExist {
 				return fs.ErrExist
 			}

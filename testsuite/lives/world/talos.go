@@ -34,7 +34,16 @@ const dialTime = 5 * time.Second
 
 var errSilent = errors.New("no connection")
 
-// call calls f with the node at an address, by World.read or World.write.
+func (w *World) toNode(address string) line {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if m := firstOf(w.machines, func(m *machine) bool { return !m.gone && (m.Public == address || m.Private == address) }); m != nil {
+		return w.to(ToTalos, m.Name)
+	}
+	return w.to(ToTalos, address)
+}
+
+// call calls f with the node at an address, by line.read or line.write.
 func (a machineAPI) call(
 	ctx context.Context, by func(context.Context, func() error) error, bundle secrets.Value, address string, f func(*machine) error,
 ) error {
@@ -69,11 +78,11 @@ func (a machineAPI) call(
 }
 
 func (a machineAPI) read(ctx context.Context, bundle secrets.Value, address string, f func(*machine) error) error {
-	return a.call(ctx, a.w.read, bundle, address, f)
+	return a.call(ctx, a.w.toNode(address).read, bundle, address, f)
 }
 
 func (a machineAPI) write(ctx context.Context, bundle secrets.Value, address string, f func(*machine) error) error {
-	return a.call(ctx, a.w.write, bundle, address, f)
+	return a.call(ctx, a.w.toNode(address).write, bundle, address, f)
 }
 
 // readNode reads something of a node that it always has.

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/devcloud/factory"
@@ -23,6 +22,7 @@ type World struct {
 	configs *configs
 
 	mu           sync.Mutex
+	hooks        []*Hook
 	faults       map[Fault]bool
 	exits        []components.Exit
 	elections    map[electionKey]*components.Election
@@ -120,40 +120,6 @@ func (w *World) change(f func()) {
 
 // after changes the world later.
 func (w *World) after(d time.Duration, f func()) { time.AfterFunc(d, func() { w.change(f) }) }
-
-// read answers a call that changes nothing.
-func (w *World) read(ctx context.Context, f func() error) error {
-	if err := ctx.Err(); err != nil {
-		return fault.Wrap(fault.Unavailable, "call", err)
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.called(ctx)
-	return f()
-}
-
-// answerTime is how long the answer to a change takes, so that a worker can be killed between the effect and its report.
-const answerTime = 300 * time.Millisecond
-
-// write answers a call that changes something.
-func (w *World) write(ctx context.Context, f func() error) error {
-	if err := w.process(ctx, f); err != nil {
-		return err
-	}
-	return fault.Wrap(fault.Ambiguous, "call", sleep(ctx, answerTime))
-}
-
-// process makes the change of a call, unless its caller is gone.
-func (w *World) process(ctx context.Context, f func() error) error {
-	err := fault.Wrap(fault.Unavailable, "call", ctx.Err())
-	if err == nil {
-		w.change(func() {
-			w.called(ctx)
-			err = f()
-		})
-	}
-	return err
-}
 
 func sleep(ctx context.Context, d time.Duration) error {
 	select {
