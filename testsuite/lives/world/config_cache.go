@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -20,6 +21,30 @@ func (w *World) Configs() activities.MachineConfigs { return w.configs }
 type configs struct {
 	adapter.Configs
 	results sync.Map
+}
+
+// shared are the configs of all worlds that have called ShareConfigs.
+var shared = &configs{}
+
+// ShareConfigs gives the clusters of this world the same PKI bundle as those of others, so that a process renders and parses each
+// config once. It must be the first call.
+func (w *World) ShareConfigs() { w.configs = shared }
+
+func (c *configs) NewBundle(contract string) (secrets.Value, error) {
+	if c != shared {
+		return c.Configs.NewBundle(contract)
+	}
+	return cached(c, keyOf("bundle", contract, time.Now().Year()), func() (secrets.Value, error) { return c.Configs.NewBundle(contract) })
+}
+
+// rendered returns a record without the fields that differ between equal clusters, and that no config has.
+func rendered(rec cluster.Record) cluster.Record {
+	rec.UpdatedAt, rec.Temporal = time.Time{}, cluster.Record{}.Temporal
+	return rec
+}
+
+func (c *configs) Base(rec cluster.Record, bundle secrets.Value, role cluster.Role) (secrets.Value, error) {
+	return cached(c, keyOf("base", rendered(rec), bundle, role), func() (secrets.Value, error) { return c.Configs.Base(rec, bundle, role) })
 }
 
 // key is the digest of a call.
@@ -44,14 +69,12 @@ func cached[T any](c *configs, k key, f func() (T, error)) (T, error) {
 }
 
 func (c *configs) UserData(in activities.UserDataRequest) (secrets.Value, string, error) {
-	type rendered struct {
+	type result struct {
 		data secrets.Value
 		sum  string
 	}
-	rec := in.Record
-	rec.UpdatedAt = time.Time{}
-	k := keyOf("render", rec, in.Bundle, in.Base, in.Role, in.Group, in.Machine, in.Bodies, in.First, in.Gzip, in.Held, in.Components)
-	out, err := cached(c, k, func() (r rendered, err error) {
+	k := keyOf("render", rendered(in.Record), in.Bundle, in.Base, in.Role, in.Group, in.Machine, in.Bodies, in.First, in.Gzip, in.Held, in.Components)
+	out, err := cached(c, k, func() (r result, err error) {
 		r.data, r.sum, err = c.Configs.UserData(in)
 		return r, err
 	})

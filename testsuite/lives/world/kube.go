@@ -36,8 +36,14 @@ func (k kubeClients) OpenRotation(_ context.Context, rec cluster.Record, bundle 
 	return kubeAPI{w: k.w, of: rec.Ref, client: client, address: node}, err
 }
 
-func (kubeClients) OpenKubeconfig(context.Context, secrets.Value) (activities.KubeAPI, error) {
-	return nil, fault.New(fault.Invalid, "read kubeconfig", "only clusters that Ichor has created are simulated")
+// OpenKubeconfig takes any kubeconfig for that of the oldest cluster.
+func (k kubeClients) OpenKubeconfig(context.Context, secrets.Value) (activities.KubeAPI, error) {
+	k.w.mu.Lock()
+	defer k.w.mu.Unlock()
+	if len(k.w.planes) == 0 {
+		return nil, fault.New(fault.Invalid, "read kubeconfig", "only clusters that Ichor has created are simulated")
+	}
+	return kubeAPI{w: k.w, of: k.w.planes[0].cluster(), client: k.w.planes[0].active.trust}, nil
 }
 
 // kubeAPI is a client of the endpoint of a cluster, or of the control plane with an address.
