@@ -2,8 +2,7 @@
 // history in histories must replay, since the workflow of a group runs as long as its
 // cluster. Each folder was recorded by one version of the code:
 //
-//	release2-*     the scenario in the name, with the released commit 677e4566; apply, launches, pool, repair, source and upgrade
-//	               with builds shortly before it, which follow runbook.Release2, too
+//	release2-*     the scenario in the name, with the released commit 677e4566
 //	release3       the scenario update, with the released commit 677e4566 and runs of runbook.Release3
 //	release3-addons
 //	               that scenario, in which each change isolates pods

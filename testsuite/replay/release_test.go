@@ -14,6 +14,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
 
+	"github.com/ichor-project/ichor/internal/process/installation"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -58,18 +59,22 @@ func (h history) markers(t *testing.T) []string {
 	return out
 }
 
-// TestEveryWorkflowOfTheReleaseIsRecorded requires a history of each workflow with the marker of the last release. Without one, a change
-// could stop its runs unnoticed.
+// TestEveryWorkflowOfTheReleaseIsRecorded requires a history of each workflow from the released programs. Without one, a change could stop
+// its runs unnoticed.
 func TestEveryWorkflowOfTheReleaseIsRecorded(t *testing.T) {
+	const released = "677e4566"
+	var later []string // the workflows that it lacks
 	have := map[string]bool{}
 	for _, h := range histories(t) {
-		have[h.kind()] = have[h.kind()] || slices.ContainsFunc(h.GetEvents(), func(e *historypb.HistoryEvent) bool {
-			return api.ReleaseIn(e.GetUpsertWorkflowSearchAttributesEventAttributes().GetSearchAttributes()) == api.OldestRelease
+		byOther := slices.ContainsFunc(h.GetEvents(), func(e *historypb.HistoryEvent) bool {
+			task := e.GetWorkflowTaskCompletedEventAttributes()
+			return task != nil && installation.ParseIdentity(task.GetIdentity()).Version != released
 		})
+		have[h.kind()] = have[h.kind()] || !byOther || slices.Contains(later, h.kind())
 	}
 	for _, kind := range newRegistry(t).types {
 		if !have[kind] {
-			t.Errorf("no history of %s follows the release", kind)
+			t.Errorf("no history of %s was recorded by %s", kind, released)
 		}
 	}
 }
