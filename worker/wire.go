@@ -80,7 +80,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}, Groups: groups{temporal}}
 	etcd := &etcdact.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
 	databases := &activities.DatabaseClients{
-		Databases: sys.Databases, Replicas: sys.Replicas, Store: kept, StoreURL: c.Store, Secrets: resolver, Configs: adapter.Kine{},
+		Databases: sys.Databases, Replicas: sys.Replicas, Store: kept, StoreURL: c.Store, Secrets: resolver, Configs: sys.Kine,
 	}
 	kube.Databases, kube.Resets = databases, &activities.Resets{Store: kept, Clouds: accounts}
 	kube.Volumes, kube.Configs = machines, configs

@@ -151,7 +151,7 @@ func (l *Life) StartWorker() {
 	systems := worker.Systems{
 		Clouds: w.Clouds(), Machines: w.Talos(), Kube: w.Kube(), Factory: w.Factory(), Inspect: w.Inspector(), Files: w.Files(),
 		Configs: cmp.Or(l.Configs, w.Configs()), Rotating: w.Rotating(), Secrets: w.Secrets(), Own: w.Secrets(), Databases: w.Databases(),
-		Replicas: w.Bucket(), Payloads: l.Options.DataConverter,
+		Replicas: w.Bucket(), Kine: w.Kine(), Payloads: l.Options.DataConverter,
 	}
 	l.Worker = l.Temporal.StartWorker(l.Options, func(c client.Client, life context.Context) sdk.Worker {
 		flags := append([]string{"--poll", "5s", "--sweep", "delete", "--store", store.URL, "--store-key", store.Key}, l.WorkerFlags...)

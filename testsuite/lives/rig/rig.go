@@ -74,7 +74,6 @@ func Test(t *testing.T, f func(*Rig), flags ...string) {
 // New returns a rig without Temporal and without a worker, for a test that brings its own.
 func New(t *testing.T, flags ...string) *Rig {
 	r := &Rig{T: t, World: world.New(t), Flags: append([]string{"--poll", "5s", "--backup-every", "off"}, flags...)}
-	r.World.ShareConfigs()
 	r.Must(codec.StrictOptions(&r.Options, nil, codec.Accept))
 	r.Options.Interceptors = []interceptor.ClientInterceptor{&r.hooks}
 	t.Cleanup(func() {
@@ -100,6 +99,7 @@ func (r *Rig) NewWorker(life context.Context, c client.Client) sdk.Worker {
 	out, err := worker.New(life, append([]string{"--store", store.URL, "--store-key", store.Key}, r.Flags...), w.Store(), worker.Systems{
 		Clouds: w.Clouds(), Machines: w.Talos(), Kube: w.Kube(), Factory: w.Factory(), Inspect: w.Inspector(), Files: w.Files(), Configs: w.Configs(),
 		Rotating: w.Rotating(), Secrets: w.Secrets(), Own: w.Secrets(), Databases: w.Databases(), Replicas: w.Bucket(), Payloads: r.Options.DataConverter,
+		Kine: w.Kine(),
 	}, c)
 	r.Must(err)
 	out.RegisterWorkflowWithOptions(parent, workflow.RegisterOptions{Name: parentType})

@@ -88,9 +88,9 @@ func (w *World) fatesOf(m *machine, c *config) map[string]components.Fate {
 	if c == nil || c.provider == nil {
 		return map[string]components.Fate{}
 	}
-	fates, _ := cached(w.configs, keyOf("fates", c.digest, m.system.version, w.exits), func() (map[string]components.Fate, error) {
+	fates, _ := cached(func() (map[string]components.Fate, error) {
 		return components.Fates(c.provider, []byte(c.text), m.system.version, w.exits...), nil
-	})
+	}, "fates", c.digest, m.system.version, w.exits)
 	return maps.Clone(fates)
 }
 

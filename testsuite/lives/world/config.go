@@ -54,7 +54,7 @@ type config struct {
 }
 
 func (c *configs) parse(text secrets.Value) (*config, error) {
-	return cached(c, keyOf("parse", text), func() (*config, error) {
+	return cached(func() (*config, error) {
 		cfg, err := configloader.NewFromBytes(text.Reveal())
 		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, "read a machine config", err)
@@ -88,7 +88,7 @@ func (c *configs) parse(text secrets.Value) (*config, error) {
 		out.elections = talos.Elections(cfg)
 		out.readSecrets(cfg)
 		return out, out.readMachine(cfg)
-	})
+	}, "parse", text)
 }
 
 func (c *config) readSecrets(cfg coreconfig.Provider) {
@@ -151,12 +151,12 @@ spec: {template: {spec: {containers: [{name: kube-proxy, image: %q}]}}}
 }
 
 // client returns the authorities of a client with a PKI bundle.
-func (c *configs) client(bundle secrets.Value) (trust, error) {
-	return cached(c, keyOf("client", bundle), func() (trust, error) {
+func (*configs) client(bundle secrets.Value) (trust, error) {
+	return cached(func() (trust, error) {
 		var b machinery.Bundle
 		if err := yaml.Unmarshal(bundle.Reveal(), &b); err != nil || b.Certs == nil {
 			return trust{}, fault.New(fault.Internal, "read the PKI bundle", "it is none")
 		}
 		return trust{authoritiesOf(b.Certs.OS.Crt), authoritiesOf(b.Certs.K8s.Crt)}, nil
-	})
+	}, "client", bundle)
 }

@@ -4,9 +4,11 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -14,105 +16,119 @@ import (
 	"github.com/ichor-project/ichor/worker/adapter"
 )
 
-// Configs returns the product's machine configs. Results that depend on the arguments alone are kept, since most of the time of a
-// life would go into YAML otherwise.
+// Configs returns the product's machine configs. Results that depend on the arguments alone are kept for all worlds of the process,
+// since most of the time of a life would go into YAML otherwise.
 func (w *World) Configs() activities.MachineConfigs { return w.configs }
+
+// Kine is Configs for the settings of kine.
+func (*World) Kine() activities.KineConfigs { return kineConfigs{} }
 
 type configs struct {
 	adapter.Configs
-	results sync.Map
+	bundles atomic.Int64
 }
 
-// shared are the configs of all worlds that have called ShareConfigs.
-var shared = &configs{}
+type kineConfigs struct{ adapter.Kine }
 
-// ShareConfigs gives the clusters of this world the same PKI bundle as those of others, so that a process renders and parses each
-// config once. It must be the first call.
-func (w *World) ShareConfigs() { w.configs = shared }
+// results has those of calls, by the digests of their names and arguments.
+var results sync.Map
 
-func (c *configs) NewBundle(contract string) (secrets.Value, error) {
-	if c != shared {
-		return c.Configs.NewBundle(contract)
-	}
-	return cached(c, keyOf("bundle", contract, time.Now().Year()), func() (secrets.Value, error) { return c.Configs.NewBundle(contract) })
-}
-
-// rendered returns a record without the fields that differ between equal clusters, and that no config has.
-func rendered(rec cluster.Record) cluster.Record {
-	rec.UpdatedAt, rec.Temporal = time.Time{}, cluster.Record{}.Temporal
-	return rec
-}
-
-func (c *configs) Base(rec cluster.Record, bundle secrets.Value, role cluster.Role) (secrets.Value, error) {
-	return cached(c, keyOf("base", rendered(rec), bundle, role), func() (secrets.Value, error) { return c.Configs.Base(rec, bundle, role) })
-}
-
-// key is the digest of a call.
-type key [sha256.Size]byte
-
-func keyOf(parts ...any) key {
+// cached calls f once for a name and arguments. Callers must not change the result.
+func cached[T any](f func() (T, error), call ...any) (T, error) {
 	sum := sha256.New()
-	for _, p := range parts {
+	for _, p := range call {
 		if v, ok := p.(secrets.Value); ok {
-			p = sha256.Sum256(v.Reveal())
+			p = cluster.Digest(v.Reveal())
 		}
 		if err := json.NewEncoder(sum).Encode(p); err != nil {
 			panic(err)
 		}
 	}
-	return key(sum.Sum(nil))
-}
-
-func cached[T any](c *configs, k key, f func() (T, error)) (T, error) {
-	once, _ := c.results.LoadOrStore(k, sync.OnceValues(f))
+	once, _ := results.LoadOrStore(string(sum.Sum(nil)), sync.OnceValues(f))
 	return once.(func() (T, error))()
 }
 
+// pair is two results as one.
+type pair[A, B any] struct {
+	a A
+	b B
+}
+
+func cachedPair[A, B any](f func() (A, B, error), call ...any) (A, B, error) {
+	out, err := cached(func() (p pair[A, B], err error) {
+		p.a, p.b, err = f()
+		return p, err
+	}, call...)
+	return out.a, out.b, err
+}
+
+// NewBundle never repeats one in a world. Worlds share them, and so their configs. Certificates have their times in seconds.
+func (c *configs) NewBundle(contract string) (secrets.Value, error) {
+	return cached(func() (secrets.Value, error) { return c.Configs.NewBundle(contract) }, "bundle", contract, c.bundles.Add(1), time.Now().Unix())
+}
+
+// rendered returns what the configs of a role have of a record.
+func rendered(rec cluster.Record, role cluster.Role) any {
+	req, err := machineconfig.RequestOf(rec, secrets.Value{}, role)
+	return struct {
+		machineconfig.RenderRequest
+		Bundle, Base, Failed bool // hide the secrets, which cannot be encoded
+	}{RenderRequest: req, Failed: err != nil}
+}
+
+func (c *configs) Base(rec cluster.Record, bundle secrets.Value, role cluster.Role) (secrets.Value, error) {
+	return cached(func() (secrets.Value, error) { return c.Configs.Base(rec, bundle, role) }, "base", rendered(rec, role), bundle)
+}
+
 func (c *configs) UserData(in activities.UserDataRequest) (secrets.Value, string, error) {
-	type result struct {
-		data secrets.Value
-		sum  string
-	}
-	k := keyOf("render", rendered(in.Record), in.Bundle, in.Base, in.Role, in.Group, in.Machine, in.Bodies, in.First, in.Gzip, in.Held, in.Components)
-	out, err := cached(c, k, func() (r result, err error) {
-		r.data, r.sum, err = c.Configs.UserData(in)
-		return r, err
-	})
-	return out.data, out.sum, err
+	return cachedPair(func() (secrets.Value, string, error) { return c.Configs.UserData(in) },
+		"render", rendered(in.Record, in.Role), in.Bundle, in.Base, in.Group, in.Machine, in.Bodies, in.First, in.Gzip, in.Held, in.Components)
 }
 
 func (c *configs) Digest(config secrets.Value) (string, error) {
-	return cached(c, keyOf("digest", config), func() (string, error) { return c.Configs.Digest(config) })
+	return cached(func() (string, error) { return c.Configs.Digest(config) }, "digest", config)
 }
 
 func (c *configs) WithAddress(config secrets.Value, address string) (secrets.Value, error) {
-	return cached(c, keyOf("address", config, address), func() (secrets.Value, error) { return c.Configs.WithAddress(config, address) })
+	return cached(func() (secrets.Value, error) { return c.Configs.WithAddress(config, address) }, "address", config, address)
+}
+
+func (c *configs) WithNetwork(config, of secrets.Value) (secrets.Value, bool, error) {
+	return cachedPair(func() (secrets.Value, bool, error) { return c.Configs.WithNetwork(config, of) }, "network", config, of)
 }
 
 func (c *configs) Images(config secrets.Value) (live.Images, error) {
-	return cached(c, keyOf("images", config), func() (live.Images, error) { return c.Configs.Images(config) })
+	return cached(func() (live.Images, error) { return c.Configs.Images(config) }, "images", config)
+}
+
+func (c *configs) BootstrapImages(config secrets.Value, talos string) (live.BootstrapImages, error) {
+	return cached(func() (live.BootstrapImages, error) { return c.Configs.BootstrapImages(config, talos) }, "bootstrap images", config, talos)
+}
+
+func (c *configs) InlineManifests(config secrets.Value) (secrets.Value, error) {
+	return cached(func() (secrets.Value, error) { return c.Configs.InlineManifests(config) }, "manifests", config)
 }
 
 func (c *configs) NodeSettings(config secrets.Value) (plan.NodeSettings, error) {
-	return cached(c, keyOf("settings", config), func() (plan.NodeSettings, error) { return c.Configs.NodeSettings(config) })
+	return cached(func() (plan.NodeSettings, error) { return c.Configs.NodeSettings(config) }, "settings", config)
 }
 
 func (c *configs) Fit(running, wanted secrets.Value, encrypted map[string]bool) (secrets.Value, []string, error) {
-	type fitted struct {
-		config secrets.Value
-		lacks  []string
-	}
-	out, err := cached(c, keyOf("fit", running, wanted, encrypted), func() (f fitted, err error) {
-		f.config, f.lacks, err = c.Configs.Fit(running, wanted, encrypted)
-		return f, err
-	})
-	return out.config, out.lacks, err
+	return cachedPair(func() (secrets.Value, []string, error) { return c.Configs.Fit(running, wanted, encrypted) }, "fit", running, wanted, encrypted)
 }
 
 func (c *configs) KeepsAPI(from, to secrets.Value, talos string) (bool, error) {
-	return cached(c, keyOf("keeps API", from, to, talos), func() (bool, error) { return c.Configs.KeepsAPI(from, to, talos) })
+	return cached(func() (bool, error) { return c.Configs.KeepsAPI(from, to, talos) }, "keeps API", from, to, talos)
 }
 
 func (c *configs) NeedsReboot(from, to secrets.Value, talos string) (bool, error) {
-	return cached(c, keyOf("reboot", from, to, talos), func() (bool, error) { return c.Configs.NeedsReboot(from, to, talos) })
+	return cached(func() (bool, error) { return c.Configs.NeedsReboot(from, to, talos) }, "reboot", from, to, talos)
+}
+
+func (k kineConfigs) Of(config secrets.Value) (activities.KineSettings, error) {
+	return cached(func() (activities.KineSettings, error) { return k.Kine.Of(config) }, "kine", config)
+}
+
+func (k kineConfigs) Pod(config secrets.Value) (live.SystemPod, error) {
+	return cached(func() (live.SystemPod, error) { return k.Kine.Pod(config) }, "kine's pod", config)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/clients/talos"
@@ -46,7 +47,8 @@ func (i inspector) Node(ctx context.Context, bundle secrets.Value, address strin
 }
 
 func (inspector) Refusals(config secrets.Value, on live.RunsWith) ([]live.RefusedSetting, error) {
-	return machineconfig.Refusals(config, on)
+	all, err := cached(func() ([]live.RefusedSetting, error) { return machineconfig.Refusals(config, on) }, "refusals", config, on)
+	return slices.Clone(all), err
 }
 
 func (inspector) PatchWithout(patch []byte, settings []live.RefusedSetting) ([]byte, error) {
