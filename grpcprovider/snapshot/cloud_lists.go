@@ -56,15 +56,15 @@ func (l *cloudLists) start(groups []*groupState, older time.Duration) []chan str
 	}
 	asks := map[string]*ask{}
 	for _, v := range groups {
-		if v.facts.Cloud.Pool != (cluster.Source{}) {
+		if v.Facts.Cloud.Pool != (cluster.Source{}) {
 			continue // only workers read the claims of a pool
 		}
 		k := accountOf(v)
 		if asks[k] == nil {
-			asks[k] = &ask{cloud: v.facts.Cloud}
+			asks[k] = &ask{cloud: v.Facts.Cloud}
 		}
-		if !slices.Contains(asks[k].refs, v.facts.Cluster) {
-			asks[k].refs = append(asks[k].refs, v.facts.Cluster)
+		if !slices.Contains(asks[k].refs, v.Facts.Cluster) {
+			asks[k].refs = append(asks[k].refs, v.Facts.Cluster)
 		}
 	}
 	l.mu.Lock()
@@ -90,7 +90,7 @@ func (l *cloudLists) start(groups []*groupState, older time.Duration) []chan str
 }
 
 func accountOf(v *groupState) string {
-	c := v.facts.Cloud
+	c := v.Facts.Cloud
 	return strings.TrimSpace(c.Provider + " " + c.Credentials + " " + c.Region)
 }
 
@@ -123,7 +123,7 @@ func (l *cloudLists) of(v *groupState) []cloud.Machine {
 	}
 	out := []cloud.Machine{}
 	for _, m := range a.machines {
-		if m.Ref.Owner.Group == v.facts.Group && m.Ref.Owner.Cluster.UID == v.facts.Cluster.UID {
+		if m.Ref.Owner.Group == v.Facts.Group && m.Ref.Owner.Cluster.UID == v.Facts.Cluster.UID {
 			out = append(out, m)
 		}
 	}

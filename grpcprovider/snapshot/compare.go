@@ -12,10 +12,10 @@ import (
 // sameMembers reports whether two states have the same members in the same order.
 // It is fast for states that share the slice.
 func sameMembers(a, b *groupState) bool {
-	if len(a.members) != len(b.members) {
+	if len(a.Members) != len(b.Members) {
 		return false
 	}
-	return len(a.members) == 0 || &a.members[0] == &b.members[0] || slices.EqualFunc(a.members, b.members, sameMember)
+	return len(a.Members) == 0 || &a.Members[0] == &b.Members[0] || slices.EqualFunc(a.Members, b.Members, sameMember)
 }
 
 // sameMember compares the fields that are shown of a member, or by which it is found.
@@ -34,6 +34,6 @@ func sameList[T any](a, b []T) bool {
 // sameInstances reports whether a state shows the same instances as another one, and
 // finds the same nodes, as long as no deadline passes.
 func (v *groupState) sameInstances(o *groupState) bool {
-	return v.facts.Cluster == o.facts.Cluster && v.facts.Group == o.facts.Group && v.facts.Provision == o.facts.Provision &&
-		sameList(v.removed, o.removed) && sameMembers(v, o)
+	return v.Facts.Cluster == o.Facts.Cluster && v.Facts.Group == o.Facts.Group && v.Facts.Provision == o.Facts.Provision &&
+		sameList(v.Gone, o.Gone) && sameMembers(v, o)
 }

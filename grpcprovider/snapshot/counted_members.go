@@ -17,7 +17,7 @@ func (v *groupState) addKnownNames(p replayInput) {
 	}
 	taken := map[string]bool{}
 	var unnamed []int
-	for i, m := range v.members {
+	for i, m := range v.Members {
 		for _, id := range ids(m) {
 			taken[id] = true
 		}
@@ -26,7 +26,7 @@ func (v *groupState) addKnownNames(p replayInput) {
 		}
 	}
 	var known []api.GroupMember
-	for _, m := range before.members {
+	for _, m := range before.Members {
 		free := m.Instance != "" && !slices.ContainsFunc(ids(m), func(id string) bool { return taken[id] })
 		if m.Counted() && !isUnnamed(m) && m.Phase != api.MemberReady && free {
 			known = append(known, m)
@@ -36,8 +36,8 @@ func (v *groupState) addKnownNames(p replayInput) {
 		return
 	}
 	for i, m := range known {
-		v.members[unnamed[i]] = m
-		v.removed = slices.DeleteFunc(slices.Clone(v.removed), func(g api.GoneInstance) bool { return g.Instance == m.Instance })
+		v.Members[unnamed[i]] = m
+		v.Gone = slices.DeleteFunc(slices.Clone(v.Gone), func(g api.GoneInstance) bool { return g.Instance == m.Instance })
 		v.uncertain = slices.DeleteFunc(slices.Clone(v.uncertain), func(d api.GroupMember) bool { return d.Instance == m.Instance })
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // A memo counts the members that are ready without naming them. They are the members that
@@ -18,11 +19,8 @@ import (
 func (p *replayInput) noteDeletions(past, sent []signal, event int64) {
 	p.deletions = map[string]bool{}
 	note := func(s signal) {
-		if s.name != api.SignalDeleteNodes || p.cancelled[s.req.RequestID] || len(s.req.Nodes) > maxPerRequest {
+		if s.name != api.SignalDeleteNodes || p.cancelled[s.req.RequestID] || !p.isValid(s) {
 			return
-		}
-		if uid := s.req.Cluster.UID; p.facts != nil && uid != "" && uid != p.facts.Cluster.UID {
-			return // of another cluster of this name
 		}
 		for _, n := range s.req.Nodes {
 			p.deletions[n] = true
@@ -46,8 +44,8 @@ func (p *replayInput) noteDeletions(past, sent []signal, event int64) {
 
 // wasDeleted reports whether a request for a deletion named a member by one of its own ids. Ids
 // of the machine that it replaces do not count.
-func (p replayInput) wasDeleted(id, name, instance, providerID string) bool {
-	return slices.ContainsFunc([]string{id, name, instance, providerID}, func(n string) bool { return n != "" && p.deletions[n] })
+func (p replayInput) wasDeleted(m api.GroupMember) bool {
+	return slices.ContainsFunc([]string{m.ID, m.Name, m.Instance, m.ProviderID}, func(n string) bool { return n != "" && p.deletions[n] })
 }
 
 // previousState is the last known state as it was when the memo was written: without the
@@ -57,19 +55,15 @@ func (p replayInput) previousState() *groupState {
 		return nil
 	}
 	v := p.previous.clone()
-	v.members = slices.DeleteFunc(slices.Clone(v.members), func(m api.GroupMember) bool {
-		return slices.ContainsFunc(p.unapplied, func(s signal) bool {
-			return isOfRequest(m.Instance, api.PlaceholderPrefix(p.facts.Cluster.Name, p.facts.Group, placeholderCause(s)))
-		})
+	v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m api.GroupMember) bool {
+		return slices.ContainsFunc(p.unapplied, func(s signal) bool { return scaling.IsOfRequest(*p.facts, m.Instance, s.request().RequestID) })
 	})
 	for n := range p.deletions {
-		if i, ok := v.member(n, n); ok {
-			v.remove(i)
+		if i := v.Find(n); i >= 0 && v.Members[i].Counted() {
+			v.Members[i].Phase = api.MemberDeleting
 		}
 	}
-	v.uncertain = slices.DeleteFunc(slices.Clone(v.uncertain), func(m api.GroupMember) bool {
-		return p.wasDeleted(m.ID, m.Name, m.Instance, m.ProviderID)
-	})
+	v.uncertain = slices.DeleteFunc(slices.Clone(v.uncertain), p.wasDeleted)
 	return v
 }
 
@@ -81,9 +75,9 @@ func (p replayInput) inputLeft() *api.GroupInput {
 	in, state := *p.input, *p.input.State
 	var left []api.GoneInstance
 	state.Members = slices.DeleteFunc(slices.Clone(state.Members), func(m *api.Member) bool {
-		leaves := p.wasDeleted(m.ID, m.Name, m.Instance, m.ProviderID)
+		leaves := p.wasDeleted(m.GroupMember)
 		if leaves {
-			left = append(left, removedMember(fromMember(*m)))
+			left = append(left, scaling.NamesOf(m.GroupMember))
 		}
 		return leaves
 	})

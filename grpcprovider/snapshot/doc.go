@@ -5,8 +5,8 @@
 //
 // While a worker runs, the group's workflow answers a query (observation.go). Without a
 // worker the state is rebuilt (replay.go) from the workflow's memo and from the signals in
-// its history that came after the memo: their effect on the group is predicted as far as
-// the autoscaler sends such signals. The memo only counts the members that are ready. Their
+// its history that came after the memo: their effect is predicted with the group's own state
+// machine, package scaling (group_state.go). The memo only counts the members that are ready. Their
 // names come from the previous observation or, after a restart, from the cloud's list of
 // machines. A refresh does not wait for that list, and a machine that is missing in it is
 // not taken for deleted.

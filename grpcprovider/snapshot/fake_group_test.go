@@ -3,15 +3,15 @@ package snapshot
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
-// fakeGroup is a node group with its workflow's history and memo. It follows the documentation of the
-// messages and uses no code of the product.
+// fakeGroup is a node group with its workflow's history and memo. Like the real one, it carries out what
+// scaling.Apply decides.
 type fakeGroup struct {
 	facts   api.GroupFacts
 	run     int
@@ -27,7 +27,6 @@ type fakeGroup struct {
 	gone     []api.GoneInstance
 	ring     []api.ScaleResult
 	inbox    []api.QueuedRequest
-	dead     map[string]bool // cancelled ids
 	paused   *api.PauseStatus
 	ending   bool
 	adopting bool
@@ -63,9 +62,6 @@ func (e *fakeGroup) grow(cause string, n int, at time.Time) {
 // leave removes a member from the target. One without a machine is gone at once.
 func (e *fakeGroup) leave(i int) {
 	m := &e.members[i]
-	if !m.Counted() {
-		return
-	}
 	if m.Phase = api.MemberDeleting; m.ProviderID == "" {
 		m.Phase = api.MemberGone
 	}
@@ -97,10 +93,7 @@ func (e *fakeGroup) work(now time.Time) {
 	}
 	e.applied[e.run] = len(e.signals[e.run])
 	e.lengths[e.run] += 3
-	for _, name := range []string{
-		api.SignalCancelRequest, api.SignalIncreaseSize, api.SignalSetTarget, api.SignalDecreaseTargetSize,
-		api.SignalDeleteNodes, api.SignalPause, api.SignalResume,
-	} {
+	for _, name := range scaling.Ops {
 		for _, s := range fresh {
 			if s.name == name {
 				e.handle(s, now)
@@ -112,45 +105,12 @@ func (e *fakeGroup) work(now time.Time) {
 }
 
 func (e *fakeGroup) handle(s signal, now time.Time) {
-	id := s.req.RequestID
-	if e.dead[id] || slices.ContainsFunc(e.ring, func(r api.ScaleResult) bool { return r.RequestID == id }) {
-		return
-	}
-	e.gen++
-	switch s.name {
-	case api.SignalCancelRequest:
-		e.dead[s.req.Cancel] = true
-		for i, m := range e.members {
-			if strings.HasPrefix(m.Instance, "ichor://demo/"+e.facts.Group+"/"+s.req.Cancel+"-") {
-				e.leave(i)
-			}
-		}
-	case api.SignalIncreaseSize:
-		e.grow(id, s.req.Delta, now)
-	case api.SignalDeleteNodes:
-		for _, n := range s.req.Nodes {
-			for i, m := range e.members {
-				if n == m.Instance || n == m.ProviderID || n == m.Name || n == m.ID {
-					e.leave(i)
-				}
-			}
-		}
-	case api.SignalDecreaseTargetSize:
-		for n := s.req.Delta; n > 0; n-- {
-			i := slices.IndexFunc(e.members, func(m api.GroupMember) bool { return m.Counted() && m.ProviderID == "" })
-			if i < 0 {
-				break
-			}
-			e.members[i].Phase = api.MemberGone
-		}
-	case api.SignalPause:
-		e.paused = &api.PauseStatus{Since: now, Reason: s.req.Reason}
-	case api.SignalResume:
-		e.paused = nil
-	}
-	e.ring = append(e.ring, api.ScaleResult{RequestID: id, Op: s.name, Accepted: true, At: now})
-	if len(e.ring) > 256 {
-		e.ring = e.ring[1:]
+	state := scaling.State{Facts: e.facts, Members: e.members, Results: e.ring, Generation: e.gen, Paused: e.paused, Ending: e.ending}
+	next, effect := scaling.Apply(state, s.request())
+	e.ring, e.gen, e.paused = next.Results, next.Generation, next.Paused
+	e.grow(s.req.RequestID, len(effect.Added), now)
+	for _, i := range effect.Removed {
+		e.leave(i)
 	}
 }
 
@@ -178,15 +138,11 @@ func (e *fakeGroup) write() {
 		RunID: e.runID(), EventID: e.lengths[e.run], Target: e.counted(), Generation: e.gen, Paused: e.paused != nil, Ending: e.ending,
 	}
 	for _, m := range e.members {
-		switch cut := strings.LastIndex(m.Instance, "-"); m.Phase {
+		switch m.Phase {
 		case api.MemberReady:
 			e.memo.Ready++
 		case api.MemberWanted:
-			var n int
-			if _, err := fmt.Sscan(m.Instance[cut+1:], &n); err != nil {
-				panic(err)
-			}
-			e.memo.Wanted = append(e.memo.Wanted, api.InstanceRange{Prefix: m.Instance[:cut], From: n, To: n, Since: m.Accepted})
+			e.memo.Want(&api.Member{GroupMember: m})
 		default:
 			if len(e.memo.Others) == api.MemoInstances {
 				e.memo.More++
@@ -194,7 +150,7 @@ func (e *fakeGroup) write() {
 			}
 			o := api.MemoInstance{ID: m.ID, Instance: m.Instance, ProviderID: m.ProviderID, Phase: m.Phase, Since: m.Accepted}
 			if m.Failure != nil {
-				o.Kind, o.Message = m.Failure.Kind, m.Failure.Message
+				o.Kind, o.Reason, o.Message = m.Failure.Kind, m.Failure.Reason, m.Failure.Message
 			}
 			e.memo.Others = append(e.memo.Others, o)
 		}

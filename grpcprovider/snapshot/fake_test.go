@@ -68,7 +68,7 @@ func (w *world) add(name string, minimum, maximum, target int) *fakeGroup {
 			Cluster: ref, Group: name, Role: cluster.RoleWorker, Min: minimum, Max: maximum, Provision: 14 * time.Minute,
 			Cloud: cluster.Cloud{Provider: "cloudscale", Zone: "lpg1", Credentials: "env:TOKEN"},
 		},
-		lengths: []int64{3}, signals: [][]signal{nil}, applied: []int{0}, dead: map[string]bool{},
+		lengths: []int64{3}, signals: [][]signal{nil}, applied: []int{0},
 	}
 	e.grow("start", target, w.now)
 	e.write()

@@ -9,36 +9,37 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // fromMemo rebuilds a group from its memo. The memo counts ready members without naming
 // them. They are taken from the previous state, the cloud's list of machines and the input
 // of the run, in this order; the rest stay unnamed. prev and in may be nil.
 func fromMemo(facts api.GroupFacts, memo api.GroupMemo, prev *groupState, machines []cloud.Machine, in *api.GroupInput) *groupState {
-	v := &groupState{facts: facts, generation: memo.Generation, ending: memo.Ending}
+	v := &groupState{State: scaling.State{Facts: facts, Generation: memo.Generation, Ending: memo.Ending, FromMemo: true}}
 	if memo.Paused {
-		v.paused = pauseReason("")
+		v.Paused = &api.PauseStatus{}
 	}
 	r := memberBuilder{groupState: v, known: map[string]api.GroupMember{}, taken: map[string]bool{}}
 	var before []api.GroupMember // the former members, and those that may have left since
 	if prev != nil {
-		if memo.Paused && prev.paused != "" {
-			v.paused = prev.paused
+		if memo.Paused && prev.Paused != nil {
+			v.Paused = prev.Paused
 		}
-		for _, m := range prev.members {
+		for _, m := range prev.Members {
 			for _, id := range ids(m) {
 				r.known[id] = m
 			}
 		}
-		before = slices.Concat(prev.members, prev.uncertain)
+		before = slices.Concat(prev.Members, prev.uncertain)
 	}
 	r.addNamed(memo)
 	r.addCounted(memo, candidates(before, machines, in))
 	switch {
 	case prev != nil:
-		v.removed = mergeRemoved(prev.removed, r.missing(before))
+		v.Gone = mergeRemoved(prev.Gone, r.missing(before))
 	case in != nil && in.State != nil:
-		v.removed = in.State.Gone
+		v.Gone = in.State.Gone
 	}
 	v.addCloudNames(machines)
 	return v
@@ -54,7 +55,7 @@ type memberBuilder struct {
 // addNamed adds the members that the memo names.
 func (r *memberBuilder) addNamed(memo api.GroupMemo) {
 	for _, w := range memo.Wanted {
-		for n := w.From; n <= w.To && n-w.From < maxPerRequest; n++ {
+		for n := w.From; n <= w.To && n-w.From < scaling.MaxPerRequest; n++ {
 			m := api.GroupMember{Instance: fmt.Sprintf("%s-%d", w.Prefix, n), Accepted: w.Since}
 			m.Phase, m.Since = api.MemberWanted, w.Since
 			r.add(m)
@@ -73,7 +74,7 @@ func (r *memberBuilder) addNamed(memo api.GroupMemo) {
 // addCounted adds the members that the memo only counts: as many candidates as the target lacks, and
 // unnamed members for the rest.
 func (r *memberBuilder) addCounted(memo api.GroupMemo, candidates []api.GroupMember) {
-	missing, ready := memo.Target-r.target(), memo.Ready
+	missing, ready := memo.Target-r.Target(), memo.Ready
 	for _, m := range candidates {
 		if missing <= 0 {
 			break
@@ -89,8 +90,8 @@ func (r *memberBuilder) addCounted(memo api.GroupMemo, candidates []api.GroupMem
 		r.add(m)
 		missing--
 	}
-	for n := range min(max(missing, 0), maxPerRequest) {
-		m := api.GroupMember{Instance: api.PlaceholderInstance(r.facts.Cluster.Name, r.facts.Group, "unnamed", n)}
+	for n := range min(max(missing, 0), scaling.MaxPerRequest) {
+		m := api.GroupMember{Instance: api.PlaceholderInstance(r.Facts.Cluster.Name, r.Facts.Group, "unnamed", n)}
 		m.Phase = api.MemberReady
 		r.add(m)
 	}
@@ -103,7 +104,7 @@ func (r *memberBuilder) missing(before []api.GroupMember) (left []api.GoneInstan
 		if isUnnamed(m) || r.isTaken(m) {
 			continue
 		}
-		left = append(left, removedMember(m))
+		left = append(left, scaling.NamesOf(m))
 		if m.Counted() {
 			r.uncertain = append(r.uncertain, m)
 		}
@@ -135,14 +136,14 @@ func (r *memberBuilder) add(m api.GroupMember) {
 			break
 		}
 	}
-	m.Group, m.Role = r.facts.Group, r.facts.Role
+	m.Group, m.Role = r.Facts.Group, r.Facts.Role
 	if m.Name == "" && m.ID != "" {
-		m.Name = cluster.MachineName(r.facts.Cluster.Name, r.facts.Group, m.ID)
+		m.Name = cluster.MachineName(r.Facts.Cluster.Name, r.Facts.Group, m.ID)
 	}
 	for _, id := range ids(m) {
 		r.taken[id] = true
 	}
-	r.members = append(r.members, m)
+	r.Members = append(r.Members, m)
 }
 
 // candidates returns members that may be among those that the memo only counts, the most
@@ -164,7 +165,7 @@ func candidates(before []api.GroupMember, machines []cloud.Machine, in *api.Grou
 			return 0
 		case m.Phase == api.MemberReady:
 			return 1
-		case hasMachine(m):
+		case scaling.ShowsMachine(m):
 			return 2
 		}
 		return 3
@@ -180,18 +181,11 @@ func candidates(before []api.GroupMember, machines []cloud.Machine, in *api.Grou
 	if in != nil && in.State != nil {
 		for _, m := range in.State.Members {
 			if m.Phase == api.MemberReady && m.ProviderID != "" {
-				out = append(out, fromMember(*m))
+				out = append(out, m.GroupMember)
 			}
 		}
 	}
 	return out
-}
-
-func fromMember(m api.Member) api.GroupMember {
-	return api.GroupMember{
-		MemberStatus: m.MemberStatus, Instance: m.Instance, Aliases: m.Aliases, Failure: m.Failure,
-		Replaces: m.Replaces, Origin: m.Origin, Accepted: m.Accepted,
-	}
 }
 
 func fromMachine(m cloud.Machine) api.GroupMember {
@@ -207,15 +201,15 @@ func (v *groupState) addCloudNames(machines []cloud.Machine) {
 	for _, m := range machines {
 		byID[m.Ref.ID] = m
 	}
-	for i, m := range v.members {
+	for i, m := range v.Members {
 		c, ok := byID[m.ID]
 		if !ok || m.ID == "" {
 			continue
 		}
-		v.members[i].ProviderID = cmp.Or(m.ProviderID, c.ProviderID)
-		v.members[i].CloudID = cmp.Or(m.CloudID, c.Ref.Cloud)
-		if m.Name == "" || cluster.GeneratedFor(m.Name, v.facts.Cluster.Name, m.ID) {
-			v.members[i].Name = cmp.Or(c.Name, m.Name)
+		v.Members[i].ProviderID = cmp.Or(m.ProviderID, c.ProviderID)
+		v.Members[i].CloudID = cmp.Or(m.CloudID, c.Ref.Cloud)
+		if m.Name == "" || cluster.GeneratedFor(m.Name, v.Facts.Cluster.Name, m.ID) {
+			v.Members[i].Name = cmp.Or(c.Name, m.Name)
 		}
 	}
 }
@@ -226,32 +220,17 @@ const defaultProvision = 14 * time.Minute
 // fromInput rebuilds a group without a memo from the input of its run. Such a group has not run since
 // it was started.
 func fromInput(in api.GroupInput) *groupState {
-	v := &groupState{facts: api.GroupFacts{
-		Cluster: in.Cluster, Group: in.Group, Role: in.Role, Cloud: in.Cloud, Zone: in.Zone, Flavor: in.Flavor,
-		Min: in.Min, Max: in.Max, Autoscaling: in.Autoscaling, Standalone: in.Standalone != nil,
-		Provision: cmp.Or(in.CloudContext.Timing.Provision, defaultProvision),
-	}}
-	target := in.Target
-	if in.State != nil {
-		target, v.ending, v.removed, v.generation = in.State.Target, in.State.Ending, in.State.Gone, in.State.Generation
-		if in.State.Paused != nil {
-			v.paused = pauseReason(in.State.Paused.Reason)
-		}
-		for _, m := range in.State.Members {
-			g := fromMember(*m)
-			if isPendingReplacement(g) {
-				continue
-			}
-			if g.Instance == "" && g.Counted() {
-				g.Instance = api.PlaceholderInstance(in.Cluster.Name, in.Group, m.ID, 0)
-			}
-			v.members = append(v.members, g)
+	state := cmp.Or(in.State, &api.GroupState{Target: in.Target})
+	v := newGroupState(scaling.StateOf(scaling.FactsOf(in, nil, cmp.Or(in.CloudContext.Timing.Provision, defaultProvision)), state))
+	for i, m := range v.Members {
+		if m.Instance == "" && m.Counted() {
+			v.Members[i].Instance = api.PlaceholderInstance(in.Cluster.Name, in.Group, m.ID, 0)
 		}
 	}
-	for n := range min(max(target-v.target(), 0), maxPerRequest) {
+	for n := range min(max(state.Target-v.Target(), 0), scaling.MaxPerRequest) {
 		m := api.GroupMember{Instance: api.PlaceholderInstance(in.Cluster.Name, in.Group, "start", n)}
 		m.Group, m.Role, m.Phase = in.Group, in.Role, api.MemberWanted
-		v.members = append(v.members, m)
+		v.Members = append(v.Members, m)
 	}
 	return v
 }

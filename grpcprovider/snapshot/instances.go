@@ -17,10 +17,10 @@ func groupID(cluster, group string) string { return cluster + "/" + group }
 // zero.
 func (v *groupState) render(now time.Time) (g *provider.Group, due time.Time) {
 	g = &provider.Group{
-		ID: groupID(v.facts.Cluster.Name, v.facts.Group), Facts: v.facts, Generation: v.generation,
-		Paused: v.whyPaused(), Instances: make([]provider.Instance, 0, len(v.members)),
+		ID: groupID(v.Facts.Cluster.Name, v.Facts.Group), Facts: v.Facts, Generation: v.Generation,
+		Paused: v.whyPaused(), Instances: make([]provider.Instance, 0, len(v.Members)),
 	}
-	for _, m := range v.members {
+	for _, m := range v.Members {
 		// A machine that was replaced before it had a provider ID has given its ids to
 		// the replacement: the autoscaler does not know it.
 		if m.Phase == api.MemberGone || !m.Counted() && m.ProviderID == "" && m.Instance == "" {
@@ -41,7 +41,7 @@ func (v *groupState) render(now time.Time) (g *provider.Group, due time.Time) {
 		default:
 			i.Error = &provider.InstanceError{
 				Class: provider.Other, Code: codeNotJoined,
-				Message: "there is no machine after " + v.facts.Provision.String() + ", and the group has not reported why",
+				Message: "there is no machine after " + v.Facts.Provision.String() + ", and the group has not reported why",
 			}
 		}
 		g.Instances = append(g.Instances, i)
@@ -52,10 +52,15 @@ func (v *groupState) render(now time.Time) (g *provider.Group, due time.Time) {
 
 // whyPaused returns why requests are refused, or nothing.
 func (v *groupState) whyPaused() string {
-	if v.ending {
+	switch {
+	case v.Ending:
 		return "the group is being deleted"
+	case v.Paused == nil:
+		return ""
+	case v.Paused.Reason == "":
+		return "the group is paused"
 	}
-	return v.paused
+	return "the group is paused: " + v.Paused.Reason
 }
 
 // machineKnown reports whether a machine has been seen. Such an instance never has an error:
@@ -67,10 +72,10 @@ func machineKnown(m api.GroupMember) bool { return m.ProviderID != "" || m.Cloud
 // said so; zero once there is a machine. It lies after the group's own deadline and before the
 // autoscaler's: 18 s before it with the defaults of both.
 func (v *groupState) deadline(m api.GroupMember) time.Time {
-	if v.facts.Provision <= 0 || m.Accepted.IsZero() || machineKnown(m) {
+	if v.Facts.Provision <= 0 || m.Accepted.IsZero() || machineKnown(m) {
 		return time.Time{}
 	}
-	return m.Accepted.Add(v.facts.Provision + v.facts.Provision/20)
+	return m.Accepted.Add(v.Facts.Provision + v.Facts.Provision/20)
 }
 
 // shownID is the provider ID once it is known, before that the placeholder.

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/grpcprovider/provider"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // The code follows from the reason and not from the message.
@@ -60,7 +61,7 @@ func TestLateMachineDoesNotBlameTheWorker(t *testing.T) {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	late := api.GroupMember{Instance: "ichor://demo/worker/start-0", Accepted: now.Add(-time.Hour)}
 	late.Phase = api.MemberWanted
-	v := &groupState{facts: api.GroupFacts{Provision: 14 * time.Minute}, members: []api.GroupMember{late}}
+	v := newGroupState(scaling.State{Facts: api.GroupFacts{Provision: 14 * time.Minute}, Members: []api.GroupMember{late}})
 	g, _ := v.render(now)
 	if e := g.Instances[0].Error; e == nil || e.Code != codeNotJoined || strings.Contains(e.Message, "worker") {
 		t.Errorf("%+v", e)

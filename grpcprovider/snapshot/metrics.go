@@ -70,7 +70,7 @@ func (s *Source) Numbers() Numbers {
 		n.Cancellations += len(e.cancellations)
 		if e.observed != nil && !e.observed.answered {
 			n.Silent++
-			for _, m := range e.observed.state.members {
+			for _, m := range e.observed.state.Members {
 				if isUnnamed(m) {
 					n.Unnamed++
 				}

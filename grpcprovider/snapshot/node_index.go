@@ -86,16 +86,16 @@ func (x *index) find(ref provider.NodeRef) (string, bool) {
 // keys are all ids and names by which the nodes of a group are found. Those of recently deleted nodes
 // are included, since the autoscaler may still ask for them.
 func (v *groupState) keys() map[key]nodeOwner {
-	group := groupID(v.facts.Cluster.Name, v.facts.Group)
-	out := make(map[key]nodeOwner, 3*len(v.members)+3*len(v.removed))
-	for _, g := range v.removed {
+	group := groupID(v.Facts.Cluster.Name, v.Facts.Group)
+	out := make(map[key]nodeOwner, 3*len(v.Members)+3*len(v.Gone))
+	for _, g := range v.Gone {
 		p := nodeOwner{group, g.ProviderID, true}
 		for _, id := range append([]string{g.Instance, g.ProviderID}, g.Aliases...) {
 			out[key{text: id}] = p
 		}
 		out[key{text: g.Name, name: true}] = p
 	}
-	for _, m := range v.members {
+	for _, m := range v.Members {
 		add := func(k key, former bool) {
 			if has, ok := out[k]; !ok || has.former || !former {
 				out[k] = nodeOwner{group, m.ProviderID, former}

@@ -6,6 +6,7 @@ import (
 	"github.com/ichor-project/ichor/grpcprovider/provider"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // A machine of a pool has the same name and provider ID in its next group, whichever group is read last.
@@ -14,15 +15,15 @@ func TestIndexFindsTheGroupThatHasAMachineNow(t *testing.T) {
 	member := func(phase api.MemberPhase) []api.GroupMember {
 		return []api.GroupMember{{MemberStatus: api.MemberStatus{ID: "aaaaa", Name: node.Name, ProviderID: node.ProviderID, Phase: phase}}}
 	}
-	keysOf := func(group string, v *groupState) map[key]nodeOwner {
-		v.facts.Cluster, v.facts.Group = cluster.Ref{Name: "demo"}, group
-		return v.keys()
+	keysOf := func(group string, v scaling.State) map[key]nodeOwner {
+		v.Facts.Cluster, v.Facts.Group = cluster.Ref{Name: "demo"}, group
+		return newGroupState(v).keys()
 	}
-	has := keysOf("batch", &groupState{members: member(api.MemberReady)})
-	for name, v := range map[string]*groupState{
-		"deleted":  {removed: []api.GoneInstance{{ID: "bbbbb", Name: node.Name, ProviderID: node.ProviderID}}},
-		"deleting": {members: member(api.MemberDeleting)},
-		"replaced": {members: []api.GroupMember{{MemberStatus: api.MemberStatus{ID: "ccccc", Phase: api.MemberReady}, Aliases: []string{node.ProviderID}}}},
+	has := keysOf("batch", scaling.State{Members: member(api.MemberReady)})
+	for name, v := range map[string]scaling.State{
+		"deleted":  {Gone: []api.GoneInstance{{ID: "bbbbb", Name: node.Name, ProviderID: node.ProviderID}}},
+		"deleting": {Members: member(api.MemberDeleting)},
+		"replaced": {Members: []api.GroupMember{{MemberStatus: api.MemberStatus{ID: "ccccc", Phase: api.MemberReady}, Aliases: []string{node.ProviderID}}}},
 	} {
 		had := keysOf("worker", v)
 		for _, x := range []*index{new(index).with(nil, has).with(nil, had), new(index).with(nil, had).with(nil, has)} {

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // reader reads groups from Temporal.
@@ -34,9 +36,6 @@ type observation struct {
 	// truncated is true if the group has more results than it shows.
 	truncated bool
 }
-
-// resultsShown is how many of its last results a group shows.
-const resultsShown = 20
 
 // contains reports whether the observation contains a request. An answer contains every request that
 // was durable before the query, but shows only the last results. So the result of a request that was
@@ -152,28 +151,20 @@ func (s reader) query(ctx context.Context, r *observation) bool {
 // accepted, and may be in no history that is read later. now stands for the time of a request
 // that has none.
 func (r *observation) fromAnswer(status api.GroupStatus, now time.Time) {
-	r.state, r.answered, r.requests = fromStatus(status), true, map[string]bool{}
+	r.state = newGroupState(scaling.State{
+		Facts: status.GroupFacts, Members: status.Members, Gone: status.Gone, Results: status.Requests, Generation: status.Generation,
+		Paused: status.Paused, Ending: status.Ending,
+	})
+	r.answered, r.requests, r.truncated = true, map[string]bool{}, len(status.Requests) >= scaling.ShownResults
 	for _, q := range status.Requests {
 		r.requests[q.RequestID] = true
 	}
-	cancelled := map[string]bool{}
-	for _, q := range status.Inbox { // in the order in which the group will apply them
-		id := q.Request.RequestID
-		if q.Op == api.SignalCancelRequest {
-			cancelled[q.Request.Cancel] = true
-		}
-		if id == "" || !r.requests[id] && !cancelled[id] {
-			at := q.Request.At
-			if at.IsZero() {
-				at = now
-			}
-			r.state.apply(signal{name: q.Op, at: at, req: q.Request})
-		}
-		if id != "" {
-			r.requests[id] = true
-		}
+	var inbox []signal
+	for i, q := range status.Inbox { // in the order in which the group will apply them
+		inbox = append(inbox, signal{name: q.Op, event: int64(i), at: cmp.Or(q.Request.At, now), req: q.Request})
+		r.requests[q.Request.RequestID] = true
 	}
-	r.truncated = len(status.Requests) >= resultsShown
+	r.state.apply(inbox...)
 }
 
 // queryTimeout limits reads in the background. It is longer than a new worker needs to take over.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // Without a worker the provider predicts the effects of the signals in a history. It must refuse what the group will.
@@ -44,9 +45,9 @@ func TestRefusedSignalsHaveNoEffect(t *testing.T) {
 				WorkflowExecutionSignaledEventAttributes: &historypb.WorkflowExecutionSignaledEventAttributes{SignalName: tc.name, Input: input},
 			},
 		})
-		v := &groupState{facts: api.GroupFacts{Cluster: cluster.Ref{Name: demo, UID: "u1"}, Max: 3, Standalone: tc.standalone}}
-		v.applyAll(h.signals, nil, nil)
-		if applied := v.generation > 0; applied != tc.applied {
+		v := newGroupState(scaling.State{Facts: api.GroupFacts{Cluster: ref, Role: cluster.RoleWorker, Max: 3, Standalone: tc.standalone}})
+		v.apply(h.signals...)
+		if applied := v.Generation > 0 || v.Ending; applied != tc.applied {
 			t.Errorf("%+v: applied %t", tc, applied)
 		}
 	}

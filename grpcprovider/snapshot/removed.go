@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // maxRemoved limits the deleted machines that are kept of a group. The group keeps fewer.
@@ -12,17 +13,17 @@ const maxRemoved = 1000
 // noteRemoved remembers the machines that were shown before and are not members any more, so
 // that a repeated request to delete one succeeds, however the group is read next.
 func (e *entry) noteRemoved(before *groupState) {
-	next := slices.Clone(e.observed.state.removed)
+	next := slices.Clone(e.observed.state.Gone)
 	if before != nil && !sameMembers(before, e.acked) {
-		there := make(map[string]bool, 3*len(e.acked.members))
-		for _, m := range e.acked.members {
+		there := make(map[string]bool, 3*len(e.acked.Members))
+		for _, m := range e.acked.Members {
 			for _, id := range ids(m) {
 				there[id] = true
 			}
 		}
-		for _, m := range before.members {
+		for _, m := range before.Members {
 			if !isUnnamed(m) && slices.ContainsFunc(ids(m), func(id string) bool { return !there[id] }) {
-				next = append(next, removedMember(m))
+				next = append(next, scaling.NamesOf(m))
 			}
 		}
 	}
@@ -33,11 +34,7 @@ func (e *entry) noteRemoved(before *groupState) {
 // shareRemoved gives both states of an entry the list of removed machines, which is never
 // changed in place.
 func (e *entry) shareRemoved() {
-	e.all.removed, e.acked.removed = e.removed, e.removed
-}
-
-func removedMember(m api.GroupMember) api.GoneInstance {
-	return api.GoneInstance{ID: m.ID, Name: m.Name, Instance: m.Instance, ProviderID: m.ProviderID, Aliases: m.Aliases}
+	e.all.Gone, e.acked.Gone = e.removed, e.removed
 }
 
 // mergeRemoved returns old with the machines of more that it lacks, at most the newest
@@ -71,7 +68,7 @@ func (v *groupState) wasMember(id, name string) bool {
 	if v.removedIDs == nil {
 		v.removedIDs = map[string]bool{}
 		v.removedNames = map[string]bool{}
-		for _, g := range v.removed {
+		for _, g := range v.Gone {
 			for _, k := range append([]string{g.ID, g.Name, g.Instance, g.ProviderID}, g.Aliases...) {
 				v.removedIDs[k] = k != ""
 			}
@@ -79,7 +76,7 @@ func (v *groupState) wasMember(id, name string) bool {
 				v.removedNames[g.Name] = true
 			}
 		}
-		for _, m := range v.members {
+		for _, m := range v.Members {
 			for _, k := range m.Aliases {
 				v.removedIDs[k] = k != ""
 			}

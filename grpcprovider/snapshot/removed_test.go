@@ -12,7 +12,9 @@ import (
 
 	"github.com/ichor-project/ichor/grpcprovider/provider"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // A deleted machine still belongs to its group for repeated requests, also when the group does not answer
@@ -55,13 +57,13 @@ func testDeletedMachinesAreRemembered(t *testing.T) {
 }
 
 func TestFormerMembers(t *testing.T) {
-	v := &groupState{
-		removed: []api.GoneInstance{
+	v := newGroupState(scaling.State{
+		Gone: []api.GoneInstance{
 			{ID: "m1", Name: "demo-m1", Instance: "ichor://demo/worker/r-0", ProviderID: "p://1", Aliases: []string{"p://0"}},
 			{ID: "m2", Name: "demo-m2"}, // its provider ID was never known
 		},
-		members: []api.GroupMember{{MemberStatus: api.MemberStatus{ID: "m3", ProviderID: "p://3", Phase: api.MemberReady}, Aliases: []string{"p://2"}}},
-	}
+		Members: []api.GroupMember{{MemberStatus: api.MemberStatus{ID: "m3", ProviderID: "p://3", Phase: api.MemberReady}, Aliases: []string{"p://2"}}},
+	})
 	for _, c := range []struct {
 		id, name string
 		want     bool
@@ -218,20 +220,20 @@ func TestDeletionsSinceTheInputOfTheRun(t *testing.T) {
 	foreign.req.Cluster.UID = "another"
 	late := remove("", 9, "2")
 	p := replayInput{
-		facts: &api.GroupFacts{Cluster: ref, Group: worker}, memo: &api.GroupMemo{Target: 2, Ready: 2, EventID: 8}, input: in,
+		facts: &api.GroupFacts{Cluster: ref, Group: worker, Role: cluster.RoleWorker}, memo: &api.GroupMemo{Target: 2, Ready: 2, EventID: 8}, input: in,
 		cancelled: map[string]bool{"c": true}, unapplied: []signal{late},
 	}
 	p.noteDeletions([]signal{remove("a", 4, "ichor://demo/worker/start-0"), cancelled, foreign, late}, nil, 8)
 	v := fromMemo(*p.facts, *p.memo, p.previousState(), nil, p.inputLeft())
 	var have []string
-	for _, m := range v.members {
+	for _, m := range v.Members {
 		have = append(have, m.ProviderID)
 	}
 	if diff := cmp.Diff([]string{"cloudscale://1", "cloudscale://2"}, have); diff != "" {
 		t.Errorf("members (-want +got):\n%s", diff)
 	}
 	if !v.wasMember("cloudscale://0", "demo-worker-0") || len(in.State.Members) != 3 || len(in.State.Gone) != 0 {
-		t.Errorf("gone %v; the input has %d members now", v.removed, len(in.State.Members))
+		t.Errorf("gone %v; the input has %d members now", v.Gone, len(in.State.Members))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // runHistory is the part of a run's history that was read. It is never changed; a later
@@ -24,7 +25,7 @@ type replayInput struct {
 	input    *api.GroupInput
 	previous *groupState
 	// unapplied are signals that the memo does not contain, seen the ids of those
-	// that it does, cancelled the ids that must have no effect.
+	// that it does, cancelled the ids that these or this process have cancelled.
 	unapplied       []signal
 	seen, cancelled map[string]bool
 	// deletions are ids and names of machines that had been deleted when the memo was
@@ -90,18 +91,19 @@ func (s reader) replay(ctx context.Context, r *observation, d description, g las
 // came after it.
 func (p *replayInput) sortSignals(signals []signal, after int64) {
 	for _, sig := range signals {
-		switch id := sig.req.RequestID; {
-		case sig.name == api.SignalCancelRequest && sig.req.Cancel != "":
-			p.cancelled[sig.req.Cancel] = true
-			if sig.event > after {
-				p.unapplied = append(p.unapplied, sig)
-			}
-		case sig.event > after:
+		if sig.event > after {
 			p.unapplied = append(p.unapplied, sig)
-		case id != "":
-			p.seen[id] = true
+			continue
+		}
+		if p.seen[sig.request().RequestID] = true; sig.name == api.SignalCancelRequest && p.isValid(sig) {
+			p.cancelled[sig.req.Cancel] = true
 		}
 	}
+}
+
+// isValid reports whether the group of a memo takes a signal, unless it is ending.
+func (p *replayInput) isValid(s signal) bool {
+	return p.facts != nil && scaling.Validate(scaling.State{Facts: *p.facts}, s.request()) == nil
 }
 
 // build makes the state. machines is the cloud's list for the group, nil if there is none.
@@ -120,15 +122,15 @@ func (r *observation) build(machines []cloud.Machine) {
 // withRequests predicts the group after more requests. If the group has not answered, they are
 // applied together with the unapplied ones of its history, in the group's order.
 func (r *observation) withRequests(more []signal) *groupState {
-	if r.answered {
-		v := r.state.clone()
-		for _, s := range more {
-			v.apply(s)
-		}
-		return v
+	from := r.state
+	if !r.answered {
+		p := r.input
+		from = p.base
+		more = slices.DeleteFunc(slices.Concat(p.unapplied, more), func(s signal) bool { return p.seen[s.req.RequestID] || p.cancelled[s.req.RequestID] })
+		slices.SortStableFunc(more, func(a, b signal) int { return slices.Index(predicted, a.name) - slices.Index(predicted, b.name) })
 	}
-	v := r.input.base.clone()
-	v.applyAll(slices.Concat(r.input.unapplied, more), r.input.seen, r.input.cancelled)
+	v := from.clone()
+	v.apply(more...)
 	return v
 }
 
@@ -187,8 +189,8 @@ func (r *observation) hasUnnamed() bool {
 	if r.answered || r.state == nil {
 		return false
 	}
-	for _, m := range r.state.members {
-		if isUnnamed(m) || m.Counted() && hasMachine(m) && m.ProviderID == "" {
+	for _, m := range r.state.Members {
+		if isUnnamed(m) || m.Counted() && scaling.ShowsMachine(m) && m.ProviderID == "" {
 			return true
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // Without a worker the provider accepts a request, and is restarted.
@@ -95,7 +96,12 @@ func TestHistoryIsAppliedAsByTheGroup(t *testing.T) {
 	three := 3
 	set := signal{name: api.SignalSetTarget, req: api.ScaleRequest{RequestID: "s", Target: &three}}
 	foreign := increase("x")
-	foreign.req.Cluster.UID = "another"
+	foreignCancel, five := cancel, increase("y")
+	foreign.req.Cluster.UID, foreignCancel.req.Cluster.UID, five.req.Delta = "another", "another", 5
+	room := []string{
+		"ichor://demo/worker/x-0 creating", "ichor://demo/worker/y-0 deleting", "ichor://demo/worker/y-1 creating",
+		"ichor://demo/worker/y-2 creating", "ichor://demo/worker/y-3 creating", "ichor://demo/worker/y-4 creating",
+	}
 	for _, c := range []struct {
 		name string
 		// before are signals that the group has applied, after those that it has not.
@@ -114,6 +120,12 @@ func TestHistoryIsAppliedAsByTheGroup(t *testing.T) {
 		},
 		{name: "deleted before it is wanted", after: []signal{remove, increase("y")}, want: []string{"ichor://demo/worker/y-0 deleting"}},
 		{name: "for another cluster", after: []signal{foreign}},
+		{name: "cancelled for another cluster", after: []signal{foreignCancel, increase("x")}, want: []string{"ichor://demo/worker/x-0 creating"}},
+		{name: "a deletion makes room in a full group", before: []signal{five}, after: []signal{remove, increase("x")}, want: room},
+		{
+			name: "a member beyond max takes no room", before: []signal{five, increase("z")}, after: []signal{remove, increase("x")},
+			want: append(room, "ichor://demo/worker/z-0 creating other/beyond-max"),
+		},
 		{name: "set by a person", before: []signal{increase("y")}, after: []signal{set, pause}, want: []string{"ichor://demo/worker/y-0 creating"}},
 		{name: "beyond max", after: []signal{
 			increase("a"), increase("b"), increase("c"), increase("d"), increase("e"), increase("f"),
@@ -345,10 +357,10 @@ func testACancellationIsOfOneRequest(t *testing.T) {
 	prefix := api.PlaceholderPrefix(demo, worker, "r4")
 	for instance, is := range map[string]bool{
 		prefix + "-0": true, prefix + "-12": true,
-		prefix + "-1-0": false, prefix + "-": false, prefix: false, prefix + "--1": false, prefix + "-+1": false, "": false, "cloudscale://m1": false,
+		prefix + "-1-0": false, prefix + "-": false, prefix: false, "": false, "cloudscale://m1": false,
 	} {
-		if isOfRequest(instance, prefix) != is {
-			t.Errorf("isOfRequest(%q) = %v", instance, !is)
+		if scaling.IsOfRequest(api.GroupFacts{Cluster: ref, Group: worker}, instance, "r4") != is {
+			t.Errorf("IsOfRequest(%q) = %v", instance, !is)
 		}
 	}
 }

@@ -9,19 +9,21 @@ import (
 	"github.com/ichor-project/ichor/grpcprovider/provider"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // IncreaseSize implements provider.Source.
 func (s *Source) IncreaseSize(ctx context.Context, groupID string, delta int) error {
 	what := "increase the size of " + groupID
 	return s.request(ctx, groupID, what, func(v, _ *groupState) (string, api.ScaleRequest, error) {
-		target := v.target()
+		target := v.Target()
 		switch {
 		case delta <= 0:
 			return "", api.ScaleRequest{}, fault.New(fault.Invalid, what, "%d is not a positive number of machines", delta)
-		case delta > v.facts.Max-target || delta > maxPerRequest:
-			return "", api.ScaleRequest{}, fault.New(fault.Invalid, what, "%d machines and %d more exceed the group's max of %d", target, delta, v.facts.Max)
+		case delta > v.Facts.Max-target || delta > scaling.MaxPerRequest:
+			return "", api.ScaleRequest{}, fault.New(fault.Invalid, what, "%d machines and %d more exceed the group's max of %d", target, delta, v.Facts.Max)
 		}
 		return api.SignalIncreaseSize, api.ScaleRequest{Delta: delta}, nil
 	})
@@ -35,9 +37,9 @@ func (s *Source) DecreaseTargetSize(ctx context.Context, groupID string, delta i
 		if delta <= 0 {
 			return "", api.ScaleRequest{}, fault.New(fault.Invalid, what, "%d is not a positive number of machines", delta)
 		}
-		n := len(v.withoutMachine(delta))
+		n := len(plan.MembersWithoutMachine(v.RemovalCandidates(), delta))
 		if n == 0 {
-			return "", api.ScaleRequest{}, fault.New(fault.Conflict, what, "all %d machines of the group exist", v.target())
+			return "", api.ScaleRequest{}, fault.New(fault.Conflict, what, "all %d machines of the group exist", v.Target())
 		}
 		return api.SignalDecreaseTargetSize, api.ScaleRequest{Delta: n}, nil
 	})
@@ -53,7 +55,7 @@ func (s *Source) DeleteNodes(ctx context.Context, groupID string, nodes []provid
 		}
 		req := api.ScaleRequest{}
 		for _, i := range which {
-			req.Nodes = append(req.Nodes, deleteID(v.members[i]))
+			req.Nodes = append(req.Nodes, deleteID(v.Members[i]))
 		}
 		return api.SignalDeleteNodes, req, nil
 	})
@@ -90,26 +92,26 @@ func (v *groupState) nodesToDelete(what string, nodes []provider.NodeRef, durabl
 		switch {
 		case slices.Contains(which, i):
 			continue
-		case v.members[i].Phase == api.MemberGone || !v.members[i].Counted() && durable.counts(n):
+		case v.Members[i].Phase == api.MemberGone || !v.Members[i].Counted() && durable.counts(n):
 			// Its deletion is being sent, or a decrease seems to have removed it: the
 			// group may have chosen another one.
-		case !v.members[i].Counted():
+		case !v.Members[i].Counted():
 			continue
 		default:
 			more++
 		}
-		if stateOf(v.members[i].Phase) == provider.Running {
+		if stateOf(v.Members[i].Phase) == provider.Running {
 			running++
 		}
 		which = append(which, i)
 	}
-	if len(which) > maxPerRequest {
-		return nil, fault.New(fault.Invalid, what, "%d nodes are more than the %d of one request", len(which), maxPerRequest)
+	if len(which) > scaling.MaxPerRequest {
+		return nil, fault.New(fault.Invalid, what, "%d nodes are more than the %d of one request", len(which), scaling.MaxPerRequest)
 	}
 	// A machine that failed or never joined can always be deleted, and is replaced if min
 	// requires it; a working node cannot.
-	if left := v.target() - more; running > 0 && left < v.facts.Min {
-		return nil, fault.New(fault.Invalid, what, "%d machines would be left, fewer than the group's min of %d", left, v.facts.Min)
+	if left := v.Target() - more; running > 0 && left < v.Facts.Min {
+		return nil, fault.New(fault.Invalid, what, "%d machines would be left, fewer than the group's min of %d", left, v.Facts.Min)
 	}
 	return which, nil
 }
@@ -117,7 +119,7 @@ func (v *groupState) nodesToDelete(what string, nodes []provider.NodeRef, durabl
 // counts reports whether a node is a member that is in the target.
 func (v *groupState) counts(n provider.NodeRef) bool {
 	i, ok := v.member(n.ProviderID, n.Name)
-	return ok && v.members[i].Counted()
+	return ok && v.Members[i].Counted()
 }
 
 // decision chooses the signal of a change. all is the group with every request, durable with
@@ -148,10 +150,8 @@ func (s *Source) reserve(ctx context.Context, groupID, what string, decide decis
 		return nil, nil, fault.New(fault.NotFound, what, "there is no such node group")
 	case e.unread != nil:
 		return nil, nil, fault.New(fault.Unavailable, what, "the group could not be read since %s: %v", e.unreadSince.UTC().Format(time.RFC3339), e.unread)
-	case e.all.ending:
-		return nil, nil, fault.New(fault.Conflict, what, "the group is being deleted")
-	case e.all.paused != "":
-		return nil, nil, fault.New(fault.Conflict, what, "%s", e.all.paused)
+	case e.all.whyPaused() != "":
+		return nil, nil, fault.New(fault.Conflict, what, "%s", e.all.whyPaused())
 	}
 	name, req, err := decide(e.all, e.acked)
 	if err != nil || name == "" {
@@ -164,18 +164,18 @@ func (s *Source) reserve(ctx context.Context, groupID, what string, decide decis
 		return nil, nil, fault.New(fault.Invalid, what, "request %s was made before", req.RequestID)
 	}
 	now := s.cfg.now()
-	req.Origin, req.Cluster, req.At = api.OriginAutoscaler, e.all.facts.Cluster, now.UTC()
+	req.Origin, req.Cluster, req.At = api.OriginAutoscaler, e.all.Facts.Cluster, now.UTC()
 	req.Reason = "asked by the autoscaler"
-	req.SeenTarget, req.SeenGeneration = e.all.target(), e.all.generation
+	req.SeenTarget, req.SeenGeneration = e.all.Target(), e.all.Generation
 	r := &request{signal: signal{name: name, at: now, req: req}}
-	before := e.all.target()
+	before := e.all.Target()
 	e.pending = append(e.pending, r)
 	if e.observed.answered {
 		e.all.apply(r.signal)
 	} else {
 		e.rebuild()
 	}
-	if name == api.SignalDecreaseTargetSize && e.all.target() == before {
+	if name == api.SignalDecreaseTargetSize && e.all.Target() == before {
 		// Other requests delete every machine that this one would remove.
 		e.pending = e.pending[:len(e.pending)-1]
 		e.rebuild()
@@ -212,7 +212,7 @@ func (s *Source) conclude(e *entry, r *request, what string, err, left error) er
 			s.publish([]*entry{e}, nil)
 		}
 		s.cfg.Log.Info("request accepted", "group", groupOf(e), "request", r.req.RequestID, "signal", r.name,
-			"delta", r.req.Delta, "nodes", r.req.Nodes, "target", e.acked.target())
+			"delta", r.req.Delta, "nodes", r.req.Nodes, "target", e.acked.Target())
 		return nil
 	}
 	if err == nil {

@@ -299,7 +299,7 @@ func (s *Source) publish(changed, gone []*entry) {
 			e.shown, e.due = e.acked.render(now)
 			e.shown.Unread = e.whyUnread()
 			// The published group must not change with the next request.
-			e.rendered, e.acked.shared = e.acked.clone(), true
+			e.rendered = e.acked.clone()
 			keys = e.acked.keys()
 			next.byID[e.shown.ID] = e.shown
 		} else if before != nil {
@@ -320,7 +320,7 @@ func (e *entry) reuseInstances(now time.Time) bool {
 		return false
 	}
 	g := *e.shown
-	g.Facts, g.Generation, g.Paused, g.Unread = e.acked.facts, e.acked.generation, e.acked.whyPaused(), e.whyUnread()
+	g.Facts, g.Generation, g.Paused, g.Unread = e.acked.Facts, e.acked.Generation, e.acked.whyPaused(), e.whyUnread()
 	e.shown = &g
 	return true
 }
@@ -335,7 +335,7 @@ func (e *entry) whyUnread() string {
 
 // isAutoscaled reports whether the autoscaler scales a group.
 func isAutoscaled(v *groupState) bool {
-	return v.facts.Max > 0 && v.facts.Role != cluster.RoleControlPlane
+	return v.Facts.Max > 0 && v.Facts.Role != cluster.RoleControlPlane
 }
 
 // background runs f independently of the caller. Close ends its context and waits for it.

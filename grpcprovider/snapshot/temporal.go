@@ -205,9 +205,7 @@ func (t *temporal) history(ctx context.Context, id, runID string, after, length 
 }
 
 func (h history) ordered() history {
-	for i, j := 0, len(h.signals)-1; i < j; i, j = i+1, j-1 {
-		h.signals[i], h.signals[j] = h.signals[j], h.signals[i]
-	}
+	slices.Reverse(h.signals)
 	return h
 }
 
@@ -216,7 +214,7 @@ func (t *temporal) take(h *history, e *historypb.HistoryEvent) {
 	switch e.GetEventType() {
 	case enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
 		a := e.GetWorkflowExecutionSignaledEventAttributes()
-		if rank[a.GetSignalName()] == 0 {
+		if !slices.Contains(predicted, a.GetSignalName()) {
 			return
 		}
 		s := signal{name: a.GetSignalName(), event: e.GetEventId(), at: e.GetEventTime().AsTime()}

@@ -229,6 +229,8 @@ var table = []layer{
 
 	{path: "workflows/api", may: decides, only: sdk, never: join(anyActivity, kubernetes, talos, clouds, stores)},
 	{path: "workflows/runbook", may: join(decides, []string{"workflows/api"}), only: sdk, never: clients},
+	{path: "workflows/scaling", may: join(decides, []string{"workflows/api"}), only: std, never: join(anyActivity, clients)},
+	{path: "workflows/nodegroup", may: join(decides, []string{"workflows/api", "workflows/runbook", "workflows/scaling"}), only: sdk, never: clients},
 	// Its phases create a cluster, run the stages of an upgrade, and compare the cluster afterwards. While it waits, it replaces nodes.
 	{
 		path: "workflows/apply",
@@ -319,7 +321,8 @@ var table = []layer{
 	{
 		path: "grpcprovider/snapshot",
 		may: []string{
-			"grpcprovider/provider", "workflows/api", "internal/cloud", "internal/model/cluster/...", "internal/base/fault", "internal/model/plan/...",
+			"grpcprovider/provider", "workflows/api", "workflows/scaling", "internal/cloud", "internal/model/cluster/...", "internal/base/fault",
+			"internal/model/plan/...",
 		},
 		never: clients,
 	},

@@ -80,7 +80,7 @@ func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGro
 	for _, machine := range out.Unknown {
 		switch {
 		case c.member(machine.Ref.ID) != nil || machine.State == cloud.MachineDeleting:
-		case c.wasDeleted(machine.Ref.ID):
+		case c.scalingState().WasDeleted(machine.Ref.ID):
 			// The machine appeared although its absence had been proven. Its id is not
 			// used again, so it is deleted.
 			c.state.Members = append(c.state.Members,

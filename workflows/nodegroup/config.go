@@ -18,7 +18,7 @@ type configuration struct {
 // configure changes the group's configuration. It applies to new machines; existing ones
 // stay as they are.
 func (c *configuration) configure(ctx workflow.Context, req api.ConfigureRequest) api.ScaleResult {
-	return c.applyOnce(workflow.Now(ctx), api.SignalConfigure, req.RequestID, func(string) (string, error) {
+	return c.applyOnce(workflow.Now(ctx), api.SignalConfigure, req.RequestID, func() (string, error) {
 		if err := c.validateConfig(req.Input); err != nil {
 			return "", err
 		}
@@ -70,7 +70,7 @@ func (c *configuration) validateConfig(in api.GroupInput) error {
 	case (in.Standalone == nil) != (have.Standalone == nil):
 		return runbook.Fail(fault.Invalid, "input.standalone: a group cannot become stand-alone, or stop being so")
 	case c.state.Ending:
-		return runbook.Fail(fault.Conflict, "group %s is being deleted: %s", have.Group, c.state.Reason)
+		return c.halted()
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // controlPlanes adds and deletes single control planes. The workflow that asks for it looks after etcd.
@@ -66,7 +67,7 @@ func (c *controlPlanes) leave(ctx workflow.Context, in temporalact.LeaveInput) (
 	}
 	m := c.member(in.Machine)
 	switch {
-	case m == nil && c.wasDeleted(in.Machine), m != nil && m.Leaving():
+	case m == nil && c.scalingState().WasDeleted(in.Machine), m != nil && m.Leaving():
 		return temporalact.ReplaceResult{Message: "it is already removed"}, nil
 	case m == nil:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", c.in.Group, in.Machine)
@@ -75,7 +76,7 @@ func (c *controlPlanes) leave(ctx workflow.Context, in temporalact.LeaveInput) (
 	case c.targetSize() < 2:
 		return out, runbook.Fail(fault.Unsafe, "%s is the only control plane", m.Name)
 	case m.Lease != nil:
-		return out, runbook.Fail(fault.Conflict, "%s works on %s (%s)", m.Lease.Holder, m.Name, reasonOrNone(m.Lease.Reason))
+		return out, runbook.Fail(fault.Conflict, "%s works on %s (%s)", m.Lease.Holder, m.Name, scaling.ReasonOrNone(m.Lease.Reason))
 	}
 	c.removeMember(workflow.Now(ctx), m, plan.ForChange, false)
 	c.changed()
@@ -84,15 +85,13 @@ func (c *controlPlanes) leave(ctx workflow.Context, in temporalact.LeaveInput) (
 
 // mayChange returns why the group refuses to change its size now.
 func (c *controlPlanes) mayChange(ref cluster.Ref) error {
-	switch {
-	case ref.UID != "" && ref.UID != c.in.Cluster.UID:
-		return runbook.Fail(fault.Conflict, "this is group %s of cluster %s with uid %s, not %s", c.in.Group, c.in.Cluster.Name, c.in.Cluster.UID, ref.UID)
+	switch other := scaling.OtherCluster(c.currentFacts(), ref); {
+	case other != nil:
+		return refusal(other)
 	case c.in.Role != cluster.RoleControlPlane:
 		return runbook.Fail(fault.Invalid, "group %s has worker nodes; scale it instead", c.in.Group)
-	case c.state.Ending:
-		return runbook.Fail(fault.Conflict, "group %s is being deleted: %s", c.in.Group, c.state.Reason)
-	case c.state.Paused != nil:
-		return runbook.Fail(fault.Conflict, "group %s is paused (%s); resume it first", c.in.Group, reasonOrNone(c.state.Paused.Reason))
+	case c.state.Ending, c.state.Paused != nil:
+		return c.halted()
 	}
 	return nil
 }

@@ -3,7 +3,7 @@
 // repair.
 //
 // The loop is in workflow.go. Why a group does not grow:
-//   - requests.go: a request is refused, for example beyond max or while the group is paused
+//   - package scaling: a request is refused, for example beyond max or while the group is paused
 //   - growth_limits.go: the group has max machines, or waits after failures
 //   - create.go: the cloud has no capacity, refuses the credentials or does not answer
 //   - join_timeout.go: a machine does not run, or its node does not join, in time

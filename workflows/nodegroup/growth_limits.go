@@ -6,11 +6,10 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // growthLimits keeps a group from growing without end: at most max members, and a pause
@@ -50,10 +49,8 @@ func (l *growthLimits) enforceMax() {
 		if m.Phase != api.MemberWanted || m.Surge || !l.autoRepairs(m) {
 			continue
 		}
-		m.ExceedsMax, m.Phase = true, api.MemberFailed
-		why := runbook.FailureOf(runbook.Fail(fault.Quota, "beyond max: the group has at most %d machines", l.in.Max))
-		why.Reason = fault.BeyondMax
-		m.Failure, m.Note = why, why.Message
+		why := scaling.BeyondMax(l.in.Max)
+		m.ExceedsMax, m.Phase, m.Failure, m.Note = true, api.MemberFailed, why, why.Message
 		l.state.Generation++
 		excess--
 	}

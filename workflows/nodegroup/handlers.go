@@ -8,17 +8,17 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // Signals are all that a group takes.
-var Signals = append([]string{api.SignalEnd, api.SignalAsk, api.SignalAttach, api.SignalConfigure}, ScaleOps...)
+var Signals = append([]string{api.SignalEnd, api.SignalAsk, api.SignalAttach, api.SignalConfigure}, scaling.Ops...)
 
-// otherUID is why a signal for an earlier or later cluster of the same name is refused.
-const otherUID = "cluster.uid: is not that of this group's cluster"
+// ScaleOps are the requests to scale.
+var ScaleOps = scaling.Ops
 
 // registerHandlers registers the query, the signals and the updates of the group. The workflow's loop
 // receives the signals, because it must not yield between the last receive and the decision to continue
@@ -30,7 +30,7 @@ func (r *run) registerHandlers(ctx workflow.Context) error {
 	for _, name := range Signals {
 		r.channels = append(r.channels, workflow.GetSignalChannel(ctx, name))
 	}
-	for _, op := range ScaleOps {
+	for _, op := range scaling.Ops {
 		err := handleUpdate(ctx, r, op, func(ctx workflow.Context, req api.ScaleRequest) (api.ScaleResult, error) {
 			out := r.requests.handleRequest(workflow.Now(ctx), op, withUpdateID(ctx, req), true)
 			// Write the memo in the same workflow task as the answer: without a worker,
@@ -96,12 +96,10 @@ func withUpdateID(ctx workflow.Context, req api.ScaleRequest) api.ScaleRequest {
 	return req
 }
 
-// receiveSignals applies all signals that have arrived, requests in the order of ScaleOps:
-// a cancellation may arrive before the request that it cancels, and a deletion may name
-// machines that an increase of the same moment adds.
+// receiveSignals applies all signals that have arrived, requests in the order of scaling.Ops.
 func (r *run) receiveSignals(ctx workflow.Context) {
 	refusals := r.inbox.Refusals
-	for _, op := range ScaleOps {
+	for _, op := range scaling.Ops {
 		runbook.ApplyReceived(ctx, op, func(req api.ScaleRequest) { r.handleScaleSignal(ctx, op, req) })
 	}
 	runbook.ApplyReceived(ctx, api.SignalConfigure, func(req api.ConfigureRequest) { r.configuration.configure(ctx, req) })
@@ -109,7 +107,7 @@ func (r *run) receiveSignals(ctx workflow.Context) {
 		runbook.ApplyReceived(ctx, name, func(m api.GroupMessage) {
 			r.requestApplied = true
 			if r.isForAnotherCluster(m.Cluster) {
-				r.inbox.Refuse(ctx, name, "", otherUID)
+				r.inbox.Refuse(ctx, name, "", scaling.OtherUID)
 				return
 			}
 			if name == api.SignalAttach {
@@ -127,22 +125,15 @@ func (r *run) receiveSignals(ctx workflow.Context) {
 	}
 }
 
-// handleEnd ends the group, if the request means this one. A stand-alone group needs no uid.
+// handleEnd ends the group, if the request means this one.
 func (r *run) handleEnd(ctx workflow.Context, req api.EndGroup) {
 	r.requestApplied = true
-	switch {
-	case r.isForAnotherCluster(req.Cluster):
-		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID, otherUID)
-	case req.Cluster.Name != "" && req.Cluster.Name != r.in.Cluster.Name:
-		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID, "cluster.name: is not that of this group's cluster")
-	case req.Cluster.UID != r.in.Cluster.UID && r.in.Standalone == nil:
-		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID,
-			"cluster.uid: is required for a group of a cluster; to remove a node group, take it out of the spec and run: "+
-				string(remedy.ApplyEdited(remedy.File)))
-	default:
-		r.state.Ending, r.state.Reason, r.dirty = true, req.Reason, true
-		r.endsWithCluster, r.endedBy = req.WholeCluster, req
+	if why := scaling.ValidateEnd(r.currentFacts(), req.Cluster); r.isForAnotherCluster(req.Cluster) || why != "" {
+		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID, why)
+		return
 	}
+	r.state.Ending, r.state.Reason, r.dirty = true, req.Reason, true
+	r.endsWithCluster, r.endedBy = req.WholeCluster, req
 }
 
 // handleScaleSignal applies one request that came as a signal, or queues it until the group
@@ -151,7 +142,7 @@ func (r *run) handleScaleSignal(ctx workflow.Context, op string, req api.ScaleRe
 	r.requestApplied, r.dirty = true, true
 	switch {
 	case r.initialized:
-		r.requests.handleSignal(ctx, op, req)
+		r.requests.handleRequest(workflow.Now(ctx), op, req, false)
 	case op == api.SignalResume:
 		r.Resumed++
 	default:
@@ -166,7 +157,7 @@ func (r *run) applyQueuedRequests(ctx workflow.Context) {
 	inbox := r.state.Inbox
 	r.state.Inbox = nil
 	for _, q := range inbox {
-		r.requests.handleSignal(ctx, q.Op, q.Request)
+		r.requests.handleRequest(workflow.Now(ctx), q.Op, q.Request, false)
 	}
 	r.receiveSignals(ctx)
 }
@@ -174,7 +165,7 @@ func (r *run) applyQueuedRequests(ctx workflow.Context) {
 // isForAnotherCluster reports whether a message is meant for an earlier or later cluster of
 // the same name. The sender gets a full report as an answer.
 func (r *run) isForAnotherCluster(ref cluster.Ref) bool {
-	if ref.UID == "" || ref.UID == r.in.Cluster.UID {
+	if scaling.OtherCluster(r.currentFacts(), ref) == nil {
 		return false
 	}
 	r.fullReportDue, r.dirty = true, true
@@ -210,8 +201,8 @@ func rejection(r api.ScaleResult) error {
 // repeated request, which gets the stored answer, and leaves to the handler what pending
 // signals may still change.
 func (r *run) validateUpdate(op string, req api.ScaleRequest) error {
-	if req.RequestID != "" && r.resultOf(req.RequestID) != nil {
+	if req.RequestID != "" && scaling.IndexOf(r.state.Requests, req.RequestID) >= 0 {
 		return nil
 	}
-	return r.requests.validateRequest(op, req, r.initialized && !r.hasPendingSignals())
+	return refusal(scaling.Validate(r.scalingState(), scaling.Request{ScaleRequest: req, Op: op, Awaited: r.initialized && !r.hasPendingSignals()}))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // leases reserves members for workflows that work on their nodes.
@@ -22,9 +23,8 @@ type leases struct {
 func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (activities.LeaseResult, error) {
 	var out activities.LeaseResult
 	now := workflow.Now(ctx)
-	if in.Ref.UID != "" && in.Ref.UID != l.in.Cluster.UID {
-		return out, runbook.Fail(fault.Conflict, "this is group %s of cluster %s with uid %s, not %s", l.in.Group, l.in.Cluster.Name, l.in.Cluster.UID,
-			in.Ref.UID)
+	if why := scaling.OtherCluster(l.currentFacts(), in.Ref); why != nil {
+		return out, refusal(why)
 	}
 	m := l.member(in.Machine)
 	mine := m != nil && m.Lease != nil && m.Lease.Holder == in.Holder
@@ -42,12 +42,12 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 		l.compareSoon(l.afterLease(ctx))
 		return activities.LeaseResult{Message: "returned"}, nil
 	case l.state.Ending:
-		return out, runbook.Fail(fault.Conflict, "group %s is being deleted: %s", l.in.Group, l.state.Reason)
+		return out, l.halted()
 	case m == nil:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", l.in.Group, in.Machine)
 	case m.Lease != nil && !mine:
 		return out, runbook.Fail(fault.Conflict, "%s works on %s since %s (%s)", m.Lease.Holder, m.Name, m.Lease.Since.UTC().Format(time.RFC3339),
-			reasonOrNone(m.Lease.Reason))
+			scaling.ReasonOrNone(m.Lease.Reason))
 	case m.Surge && !m.Leaving():
 		return out, runbook.Fail(fault.Conflict, "%s is being added in place of %s", m.Name, m.For)
 	case m.Leaving() && !mine:

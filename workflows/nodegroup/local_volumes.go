@@ -114,9 +114,9 @@ func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 		m.Instance, m.Aliases = s.Instance, slices.DeleteFunc(s.Aliases, func(id string) bool { return id == m.ProviderID })
 		s.Instance, s.Aliases, other = "", nil, s
 	} else if how.Any {
-		ready := slices.DeleteFunc(g.deletionCandidates(true), func(c plan.RemovalCandidate) bool { return !c.Ready })
+		ready := slices.DeleteFunc(g.scalingState().RemovalCandidates(), func(c plan.RemovalCandidate) bool { return !c.Ready })
 		last := !m.NotReady.IsZero() && len(ready) == 1
-		rest := slices.DeleteFunc(g.deletionCandidates(true), func(c plan.RemovalCandidate) bool {
+		rest := slices.DeleteFunc(g.scalingState().RemovalCandidates(), func(c plan.RemovalCandidate) bool {
 			return g.member(c.ID).KeptForVolumes != "" || last && c.Ready
 		})
 		for _, id := range plan.MembersToRemove(rest, 1) {
@@ -130,5 +130,5 @@ func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 		}
 		g.removeUnlessVolumes(now, other, reason, true, api.Removal{Any: how.Any})
 	}
-	g.applyOnce(now, api.OpKeepNode, "", func(string) (string, error) { return why, nil })
+	g.applyOnce(now, api.OpKeepNode, "", func() (string, error) { return why, nil })
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // memberList is the state of a group with its machines: it finds, adds and removes members.
@@ -97,41 +98,19 @@ func (l *memberList) setPhase(now time.Time, id string, phase api.MemberPhase, n
 	l.dirty = true
 }
 
-// memberByName finds a member by any of its names: node name, machine id, provider ID or
-// placeholder id. A replacement also has the names of its predecessor until its own node
-// has joined; after that they mean the old machine. A member that counts towards the target
-// is preferred to one that is being deleted.
+// memberByName returns the member that scaling.Find finds, or nil.
 func (l *memberList) memberByName(name string) *api.Member {
-	var leaving *api.Member
-	for _, m := range l.state.Members {
-		own := name != "" && slices.Contains([]string{m.ID, m.Name, m.Instance, m.ProviderID, m.CloudID}, name)
-		switch {
-		case !own && !slices.Contains(m.Aliases, name):
-		case !m.Counted():
-			leaving = m
-		case own || !m.Joined():
-			return m
-		}
+	if i := scaling.Find(len(l.state.Members), func(i int) *api.GroupMember { return &l.state.Members[i].GroupMember }, name); i >= 0 {
+		return l.state.Members[i]
 	}
-	return leaving
-}
-
-// wasDeleted reports whether a name belonged to a machine that the group has deleted or
-// replaced.
-func (l *memberList) wasDeleted(name string) bool {
-	if slices.ContainsFunc(l.state.Members, func(m *api.Member) bool { return slices.Contains(m.Aliases, name) }) {
-		return true
-	}
-	return slices.ContainsFunc(l.state.Gone, func(m api.GoneInstance) bool {
-		return slices.Contains([]string{m.ID, m.Name, m.Instance, m.ProviderID}, name) || slices.Contains(m.Aliases, name)
-	})
+	return nil
 }
 
 // forgetMember removes a member from the list and keeps its names, so that a repeated
 // request to delete it succeeds.
 func (l *memberList) forgetMember(m *api.Member) {
 	l.state.Members = slices.DeleteFunc(l.state.Members, func(o *api.Member) bool { return o.ID == m.ID })
-	l.state.Gone = append(l.state.Gone, api.GoneInstance{ID: m.ID, Name: m.Name, Instance: m.Instance, ProviderID: m.ProviderID, Aliases: m.Aliases})
+	l.state.Gone = append(l.state.Gone, scaling.NamesOf(m.GroupMember))
 	if n := len(l.state.Gone) - maxDeletedMembers; n > 0 {
 		l.state.Gone = slices.Clone(l.state.Gone[n:])
 	}
@@ -174,22 +153,6 @@ func (l *memberList) slotIn(m *api.Member, zone string) int {
 			return slot
 		}
 	}
-}
-
-// deletionCandidates describes the members that count towards the target, so that package
-// plan can choose which to delete.
-func (l *memberList) deletionCandidates(mindsNotReady bool) []plan.RemovalCandidate {
-	var out []plan.RemovalCandidate
-	for _, m := range l.state.Members {
-		if m.Counted() {
-			down := mindsNotReady && !m.NotReady.IsZero()
-			out = append(out, plan.RemovalCandidate{
-				ID: m.ID, HasMachine: m.CloudID != "", Joined: m.Phase == api.MemberJoined || down, Ready: m.Phase == api.MemberReady && !down,
-				Failed: m.Phase == api.MemberFailed, RequestedAt: m.Accepted,
-			})
-		}
-	}
-	return out
 }
 
 // memberID returns the id of a member, or of the last deleted machine, that has this name or id.

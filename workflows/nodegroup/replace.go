@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // replacer decides what happens when a member fails: another machine takes its place, or
@@ -168,25 +169,22 @@ func (r *replacer) keepUnansweredCreate(now time.Time, m *api.Member, err error)
 func (r *replacer) replaceMember(ctx workflow.Context, in temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
 	var out temporalact.ReplaceResult
 	m := r.member(in.Machine)
-	switch {
-	case in.Ref.UID != "" && in.Ref.UID != r.in.Cluster.UID:
-		return out, runbook.Fail(fault.Conflict, "this is group %s of cluster %s with uid %s, not %s", r.in.Group, r.in.Cluster.Name, r.in.Cluster.UID,
-			in.Ref.UID)
+	switch other := scaling.OtherCluster(r.currentFacts(), in.Ref); {
+	case other != nil:
+		return out, refusal(other)
 	case r.in.Role != cluster.RoleWorker:
 		return r.replaceControlPlane(ctx, in)
 	case m != nil && m.Leaving():
 		r.amendRemoval(m, in)
 		fallthrough
-	case m == nil && r.wasDeleted(in.Machine):
+	case m == nil && r.scalingState().WasDeleted(in.Machine):
 		return r.replaceRemoved(workflow.Now(ctx), in.Machine), nil
 	case m == nil:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", r.in.Group, in.Machine)
 	case m.Surge:
 		return out, runbook.Fail(fault.Conflict, "%s is itself a replacement", m.Name)
-	case r.state.Ending:
-		return out, runbook.Fail(fault.Conflict, "group %s is being deleted: %s", r.in.Group, r.state.Reason)
-	case r.state.Paused != nil:
-		return out, runbook.Fail(fault.Conflict, "group %s is paused (%s); resume it first", r.in.Group, reasonOrNone(r.state.Paused.Reason))
+	case r.state.Ending, r.state.Paused != nil:
+		return out, r.halted()
 	}
 	return r.replaceWorker(ctx, m, in)
 }
@@ -324,19 +322,17 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in temporalact.Repl
 		return temporalact.ReplaceResult{By: replacement.Name, Message: "already requested"}, nil
 	}
 	switch {
-	case m == nil && (in.Replaced || r.wasDeleted(in.Machine)), m != nil && m.Leaving():
+	case m == nil && (in.Replaced || r.scalingState().WasDeleted(in.Machine)), m != nil && m.Leaving():
 		return temporalact.ReplaceResult{Message: "it is already removed"}, nil
 	case m == nil && !in.Lost:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", r.in.Group, in.Machine)
 	case !in.OutOfEtcd:
 		return out, runbook.Fail(fault.Unsafe, "a control plane is replaced only after its removal from etcd; run: %s",
 			remedy.Replace(r.in.Cluster.Name, in.Machine))
-	case r.state.Ending:
-		return out, runbook.Fail(fault.Conflict, "group %s is being deleted: %s", r.in.Group, r.state.Reason)
-	case r.state.Paused != nil:
-		return out, runbook.Fail(fault.Conflict, "group %s is paused (%s); resume it first", r.in.Group, reasonOrNone(r.state.Paused.Reason))
+	case r.state.Ending, r.state.Paused != nil:
+		return out, r.halted()
 	case m != nil && m.Lease != nil:
-		return out, runbook.Fail(fault.Conflict, "%s works on %s (%s)", m.Lease.Holder, m.Name, reasonOrNone(m.Lease.Reason))
+		return out, runbook.Fail(fault.Conflict, "%s works on %s (%s)", m.Lease.Holder, m.Name, scaling.ReasonOrNone(m.Lease.Reason))
 	}
 	if in.Replaced {
 		r.removeMember(workflow.Now(ctx), m, reasonOf(in), false)

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // reporter tells the workflow that provisions the cluster how far the members are.
@@ -91,7 +92,7 @@ func (p *reporter) nextReport() api.GroupReport {
 	r := api.GroupReport{Cluster: p.in.Cluster, Group: p.in.Group, Target: p.state.Target, Full: p.fullReportDue, Failure: p.state.Failure, Blocked: p.Blocked}
 	r.Restarted, r.SurgeFor, r.Waits = p.lostTarget, map[string]string{}, p.waits.Causes()
 	if pause := p.state.Paused; pause != nil && !pause.Removal { // that one holds up no change that wants the group
-		r.Paused = reasonOrNone(pause.Reason)
+		r.Paused = scaling.ReasonOrNone(pause.Reason)
 	}
 	for _, m := range p.state.Members {
 		if (p.fullReportDue || p.reported[m.ID] != m.MemberStatus) && !m.Leaving() {

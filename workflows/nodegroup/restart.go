@@ -46,7 +46,7 @@ func (r *run) restart(ctx workflow.Context) error {
 		}
 		r.waitAfterStartFailure(ctx, err)
 	}
-	r.applyOnce(workflow.Now(ctx), opRestart, workflow.GetInfo(ctx).OriginalRunID, func(string) (string, error) {
+	r.applyOnce(workflow.Now(ctx), opRestart, workflow.GetInfo(ctx).OriginalRunID, func() (string, error) {
 		return "the workflow was " + how + ": its settings are those of " + settings + ", its machines those that exist; earlier requests are dropped", nil
 	})
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // status answers QueryGroup.
@@ -15,7 +16,7 @@ func (g *group) status() api.GroupStatus {
 	s := api.GroupStatus{
 		GroupFacts: g.currentFacts(), Target: g.targetSize(), Generation: g.state.Generation, Gone: g.state.Gone,
 		Failure: g.state.Failure, Blocked: g.Blocked, Paused: g.state.Paused, Backoff: g.state.Backoff, Unknown: g.state.Unknown,
-		Requests: g.state.Requests[max(0, len(g.state.Requests)-maxShownResults):], Inbox: g.state.Inbox, Ending: g.state.Ending,
+		Requests: g.state.Requests[max(0, len(g.state.Requests)-scaling.ShownResults):], Inbox: g.state.Inbox, Ending: g.state.Ending,
 		Silent: g.state.Silent, Etcd: g.state.Etcd, Refused: g.inbox.Refused(), Holds: g.state.Holds, HoldsSeen: g.state.HoldsSeen,
 		Store: g.state.Store, Backups: g.state.Backups, Watched: g.watchBegan, Waits: g.waits.Causes(), Database: databaseOf(g),
 		Leaderless: g.state.Leaderless, LockedOut: g.state.LockedOut, Faults: faultsOf(g),
@@ -79,16 +80,9 @@ func (g *group) lastRead() time.Time {
 	return oldest
 }
 
-// maxShownResults limits the results in a status.
-const maxShownResults = 20
-
 // currentFacts are the properties of the group that the autoscaler needs.
 func (g *group) currentFacts() api.GroupFacts {
-	return api.GroupFacts{
-		Cluster: g.in.Cluster, Group: g.in.Group, Role: g.in.Role, Cloud: g.in.Cloud, Zone: g.in.Zone, Flavor: g.in.Flavor,
-		Min: g.in.Min, Max: g.in.Max, Template: g.state.Template, Autoscaling: g.in.Autoscaling,
-		Standalone: g.in.Standalone != nil, Provision: g.Timing().Provision,
-	}
+	return scaling.FactsOf(g.in, g.state.Template, g.Timing().Provision)
 }
 
 // Phases of a group in the search attribute IchorPhase, by which lists of workflows can be
