@@ -239,8 +239,12 @@ var table = []layer{
 		}),
 		only: sdk, never: clients,
 	},
+	{path: "workflows/lifecycle", may: join(decides, []string{"workflows/api", "workflows/datastore", "workflows/runbook"}), only: sdk, never: clients},
 	// A repair can upgrade a node.
-	{path: "workflows/repair", may: join(decides, []string{"workflows/api", "workflows/runbook", "workflows/upgrade"}), only: sdk, never: clients},
+	{
+		path: "workflows/repair", may: join(decides, []string{"workflows/api", "workflows/datastore", "workflows/runbook", "workflows/upgrade"}),
+		only: sdk, never: clients,
+	},
 	{path: "workflows", may: join(decides, []string{"workflows/..."}), only: sdk, never: clients},
 	{path: "workflows/...", may: join(decides, []string{"workflows/api", "workflows/runbook"}), only: sdk, never: clients},
 

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/datastore"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -85,7 +86,7 @@ func (d *deletion) run(ctx workflow.Context, list, remove, end []runbook.Phase) 
 		return err
 	}
 	if d.record.Replica.Generation > 0 && !d.rollsBack {
-		if err := d.Step(ctx, runbook.StepCloseReplica, d.closeReplica); err != nil {
+		if err := d.Step(ctx, datastore.StepCloseReplica, d.closeReplica); err != nil {
 			return err
 		}
 	}
@@ -269,7 +270,7 @@ func (d *deletion) closeRecord(ctx workflow.Context) error {
 
 // removeMachines deletes every machine with the cluster's tag and returns how many it deleted.
 func removeMachines(ctx workflow.Context, l *runbook.Runbook) (int, error) {
-	machines, err := listMachines(ctx, l)
+	machines, err := runbook.ListMachines(ctx, l)
 	if err != nil {
 		return 0, err
 	}
@@ -279,17 +280,12 @@ func removeMachines(ctx workflow.Context, l *runbook.Runbook) (int, error) {
 // requestMachines deletes the machines whose deletion has not begun, and returns their number when the cloud
 // has accepted that.
 func requestMachines(ctx workflow.Context, l *runbook.Runbook) (int, error) {
-	machines, err := listMachines(ctx, l)
+	machines, err := runbook.ListMachines(ctx, l)
 	if err != nil {
 		return 0, err
 	}
 	machines = slices.DeleteFunc(machines, func(m cloud.Machine) bool { return m.State == cloud.MachineDeleting })
 	return len(machines), l.DeleteMachines(ctx, l.Disruption(plan.ForDeletion), machines, true)
-}
-
-func listMachines(ctx workflow.Context, l *runbook.Runbook) ([]cloud.Machine, error) {
-	return runbook.Call(ctx, &l.Caller, l.Short("list the machines"), runbook.A.Cloud.ListMachines,
-		cloudact.ListMachinesInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})
 }
 
 // deleteResources deletes the infrastructure. With machines it leaves what has to wait for their end.

@@ -39,7 +39,7 @@ func (d *deletion) returnWorkers(ctx workflow.Context, groups []string) error {
 	if err := d.endEach(ctx, groups); err != nil {
 		return err
 	}
-	left, err := listMachines(ctx, d.Runbook) // of groups that do not run
+	left, err := runbook.ListMachines(ctx, d.Runbook) // of groups that do not run
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/datastore"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -15,7 +16,7 @@ import (
 func (d *deletion) closeReplica(ctx workflow.Context) error {
 	blocks := d.BlocksOnRefusal
 	d.BlocksOnRefusal = false
-	has, err := runbook.CloseReplica(ctx, d.Runbook, plan.ForDeletion, backup.GenerationInput{Ref: d.Ref(), From: d.record.Replica.Generation})
+	has, err := datastore.CloseReplica(ctx, d.Runbook, plan.ForDeletion, backup.GenerationInput{Ref: d.Ref(), From: d.record.Replica.Generation})
 	d.BlocksOnRefusal = blocks
 	if err != nil {
 		d.result.KeptReplica = &api.KeptReplica{Problem: runbook.MessageOf(err)}

@@ -20,8 +20,9 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// Steps of ProvisionCluster that others wait for, or that show how far they are.
+// Steps of ProvisionCluster that others wait for or share, or that show how far they are.
 const (
+	stepResolve    = "resolve cloud, versions and image"
 	stepSecrets    = "PKI bundle"
 	stepImage      = "operating system image"
 	stepInfra      = "network and endpoint"
@@ -34,6 +35,7 @@ const (
 	stepManifests  = "secrets and manifests"
 	stepGroups     = "node groups"
 	stepReady      = "nodes ready"
+	stepPublish    = "publish"
 )
 
 // ProvisionCluster creates the cluster of a spec, or finds that it exists. It runs under
@@ -82,34 +84,38 @@ func (p *provision) run(ctx workflow.Context) (api.ProvisionResult, error) {
 
 // steps are the steps in their order; those on one line run at the same time.
 func (p *provision) steps() [][]runbook.Phase {
+	lines := [][]runbook.Phase{{{Name: "check spec, open record", Do: p.openRecord}}}
+	if p.in.Spec.HasDatabase() {
+		lines = append(lines, []runbook.Phase{{Name: stepDatabase, Do: p.tables.claim}})
+	}
+	bootstrap := runbook.Phase{Name: stepBootstrap, Do: p.control.bootstrap, When: p.control.canBootstrap}
+	return append(lines,
+		[]runbook.Phase{{Name: stepResolve, Do: p.resolve}},
+		p.buildSteps(p.baseConfigs, bootstrap, unlessCorrected(p, p.nodesReady)),
+		[]runbook.Phase{{Name: stepPublish, Do: p.publish}})
+}
+
+// buildSteps create the cluster, each as soon as it can. The arguments are what a recovery does differently.
+func (p *provision) buildSteps(configs func(workflow.Context) error, etcd runbook.Phase, ready func(workflow.Context) error) []runbook.Phase {
 	c := p.control
-	lines := [][]runbook.Phase{
-		{{Name: "check spec, open record", Do: p.openRecord}},
-		{{Name: "resolve cloud, versions and image", Do: p.resolve}},
-		{{Name: stepSecrets, Do: identity{p}.create}, {Name: stepImage, Do: p.image}, {Name: stepInfra, Do: infrastructure{p}.create}},
-		{{Name: stepConfigs, Do: p.baseConfigs, When: p.canRender}},
-		{{Name: stepControl, Do: c.machines, When: p.After(stepImage, stepConfigs)}},
-		{{Name: stepEndpoint, Do: c.endpointMembers, When: c.canSyncMembers}, {Name: stepMachineAPI, Do: c.machineAPI, When: c.canAsk}},
-		{{Name: stepBootstrap, Do: c.bootstrap, When: c.canBootstrap}},
-		{{Name: stepAPI, Do: c.kubernetesAPI, When: p.After(stepBootstrap, stepInfra)}},
-		{
-			{Name: "etcd voters", Do: c.voters, When: p.After(stepControl, stepMachineAPI, stepBootstrap)},
-			{Name: stepManifests, Do: unlessCorrected(p, c.addons), When: p.After(stepBootstrap)},
-			{Name: stepGroups, Do: p.nodeGroups, When: func() bool { return c.started }},
-		},
-		{{Name: stepReady, Do: unlessCorrected(p, p.nodesReady), When: p.After(stepGroups)}},
-		{{Name: "publish", Do: p.publish}},
+	steps := []runbook.Phase{
+		{Name: stepSecrets, Do: identity{p}.create},
+		{Name: stepImage, Do: p.image},
+		{Name: stepInfra, Do: infrastructure{p}.create},
+		{Name: stepConfigs, Do: configs, When: p.canRender},
+		{Name: stepControl, Do: c.machines, When: p.After(stepImage, stepConfigs)},
+		{Name: stepEndpoint, Do: c.endpointMembers, When: c.canSyncMembers},
+		{Name: stepMachineAPI, Do: c.machineAPI, When: c.canAsk},
+		etcd,
+		{Name: stepAPI, Do: c.kubernetesAPI, When: p.After(stepBootstrap, stepInfra)},
+		{Name: "etcd voters", Do: c.voters, When: p.After(stepControl, stepMachineAPI, stepBootstrap)},
+		{Name: stepManifests, Do: unlessCorrected(p, c.addons), When: p.After(stepBootstrap)},
+		{Name: stepGroups, Do: p.nodeGroups, When: func() bool { return c.started }},
 	}
 	if len(p.Spec.Addons) > 0 {
-		with := &lines[len(lines)-3]
-		*with = append(*with, runbook.Phase{Name: stepAddons, Do: unlessCorrected(p, c.beginAddons), When: p.After(stepBootstrap)})
+		steps = append(steps, runbook.Phase{Name: stepAddons, Do: unlessCorrected(p, c.beginAddons), When: p.After(stepBootstrap)})
 	}
-	last := len(lines) - 1
-	lines = [][]runbook.Phase{lines[0], lines[1], slices.Concat(lines[2:last]...), lines[last]}
-	if p.in.Spec.HasDatabase() {
-		lines = slices.Insert(lines, 1, []runbook.Phase{{Name: stepDatabase, Do: p.tables.claim}})
-	}
-	return lines
+	return append(steps, runbook.Phase{Name: stepReady, Do: ready, When: p.After(stepGroups)})
 }
 
 // unlessCorrected leaves a step to the change that follows, since the recorded spec may be why it has failed.

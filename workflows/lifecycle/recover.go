@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
@@ -16,8 +17,8 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/datastore"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -88,6 +89,8 @@ type recovery struct {
 	in       api.RecoverInput
 	backup   backup.FindBackupResult
 	endpoint string // before the loss
+	store    datastore.Datastore
+	data     *datastore.Run
 	left     runbook.Survivors
 	// admins is nil unless the input has other administrators.
 	admins  *runbook.Administrators
@@ -110,25 +113,18 @@ func (r *recovery) awaitReady(ctx workflow.Context) error {
 	return nil
 }
 
-// steps are those of ProvisionCluster. The first one is replaced, etcd is restored instead of bootstrapped, and nodes may be lost.
+// steps are the steps in their order; those on one line run at the same time.
 func (r *recovery) steps() [][]runbook.Phase {
-	lines := r.provision.steps()
-	for _, line := range lines {
-		for i := range line {
-			switch line[i].Name {
-			case stepConfigs:
-				line[i].Do = r.configs
-			case stepBootstrap:
-				line[i] = runbook.Phase{Name: stepBootstrap, Do: r.restore, When: r.After(stepControl, stepMachineAPI)}
-			case stepReady:
-				line[i].Do = r.awaitReady
-			}
-		}
+	restore := runbook.Phase{Name: stepBootstrap, Do: r.restore, When: r.After(stepControl, stepMachineAPI)}
+	return [][]runbook.Phase{
+		{{Name: stepFind, Do: r.find}},
+		{{Name: stepLost, Do: r.confirm}},
+		{{Name: stepResolve, Do: r.resolve}},
+		append(r.buildSteps(r.configs, restore, r.awaitReady),
+			runbook.Phase{Name: stepClean, Do: r.clean, When: r.After(stepAPI)},
+			runbook.Phase{Name: stepLeft, Do: r.rejoinLeft, When: r.After(stepAPI, stepGroups)}),
+		{{Name: stepPublish, Do: r.publish}},
 	}
-	last := len(lines) - 1
-	lines[last-1] = append(lines[last-1], runbook.Phase{Name: stepClean, Do: r.clean, When: r.After(stepAPI)},
-		runbook.Phase{Name: stepLeft, Do: r.rejoinLeft, When: r.After(stepAPI, stepGroups)})
-	return slices.Concat([][]runbook.Phase{{{Name: stepFind, Do: r.find}}, {{Name: stepLost, Do: r.confirm}}}, lines[1:])
 }
 
 // find reads the whole backup before anything changes.
@@ -141,6 +137,12 @@ func (r *recovery) find(ctx workflow.Context) error {
 		return err
 	}
 	r.Spec, r.Progress.Cluster, r.endpoint, r.resumed = rec.Spec, rec.Ref, rec.Endpoint, rec.Recovers()
+	from := r.backup.Backup
+	r.data = &datastore.Run{Runbook: &r.Runbook, Record: &r.backup.Record, In: &api.RestoreInput{
+		Cluster: r.in.Cluster, OnlyIfGone: true, Pool: r.in.Pool, Admins: r.in.Admins, Patches: r.in.Patches,
+		Snapshot: wire.SnapshotResult{Key: from.Key, SHA256: from.SHA256, Bytes: from.Bytes},
+	}}
+	r.store = datastore.Of(r.data)
 	if r.admins, err = runbook.NewAdministrators(ctx, &r.Runbook, rec, r.in.Admins); err != nil {
 		return err
 	}
@@ -155,7 +157,7 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 			return err
 		}
 	} else {
-		machines, err := listMachines(ctx, &r.Runbook)
+		machines, err := runbook.ListMachines(ctx, &r.Runbook)
 		if err != nil {
 			return err
 		}
@@ -213,7 +215,7 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 			return err
 		}
 	}
-	machines, err := listMachines(ctx, &r.Runbook)
+	machines, err := runbook.ListMachines(ctx, &r.Runbook)
 	if err != nil {
 		return err
 	}
@@ -225,6 +227,17 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 	r.left.Find(machines)
 	r.resumed = len(machines) > 0 // worker nodes that are left are adopted
 	return nil
+}
+
+// configs renders the base configs, and gets the objects ready before any API server runs.
+func (r *recovery) configs(ctx workflow.Context) error {
+	if err := r.baseConfigs(ctx); err != nil {
+		return err
+	}
+	if err := r.patches.Record(ctx, &r.backup.Record); err != nil {
+		return err
+	}
+	return r.store.Recover(ctx, r.backup)
 }
 
 // restore starts etcd from the backup on one control plane, which is recorded before, so that a repetition uses the
@@ -241,18 +254,20 @@ func (r *recovery) restore(ctx workflow.Context) error {
 	if err := r.patches.Apply(ctx, nodes); err != nil {
 		return err
 	}
-	if err := runbook.ConnectRestored(ctx, &r.Runbook, nodes); err != nil {
+	if err := r.store.Connect(ctx, nodes); err != nil {
 		return err
 	}
 	at := slices.IndexFunc(nodes, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == rec.BootstrapMachine })
 	if at >= 0 || rec.BootstrapMachine == "" {
 		return r.restoreOn(ctx, nodes, max(at, 0), "")
 	}
-	machines, err := listMachines(ctx, &r.Runbook)
+	machines, err := runbook.ListMachines(ctx, &r.Runbook)
 	if err != nil {
 		return err
 	}
-	if hasMachine(machines, rec.BootstrapMachine) {
+	if slices.ContainsFunc(machines, func(m cloud.Machine) bool {
+		return m.Ref.ID == rec.BootstrapMachine && m.State != cloud.MachineDeleting
+	}) {
 		return runbook.Fail(fault.Unsafe,
 			"etcd was restored on machine %s, which exists and does not answer. "+
 				"Restart it in the cloud, or delete it there if that does not help; then run: %s",
@@ -269,21 +284,27 @@ func (r *recovery) restore(ctx workflow.Context) error {
 	return err
 }
 
-func hasMachine(machines []cloud.Machine, id string) bool {
-	return slices.ContainsFunc(machines, func(m cloud.Machine) bool { return m.Ref.ID == id && m.State != cloud.MachineDeleting })
-}
-
 // restoreOn starts etcd on one of the control planes. before is the machine that the record names for another one.
 func (r *recovery) restoreOn(ctx workflow.Context, nodes []wire.UpgradeTarget, at int, before string) error {
-	target := nodes[at]
-	r.control.bootstrapped = target.Node.Address
-	return runbook.DoDisruptive(ctx, r.Disruption(plan.ForRestore), r.Transferring("restore etcd on "+target.Node.Name, r.Timing().Bootstrap),
-		runbook.A.Restores.RestoreEtcd,
-		backup.RestoreEtcdInput{
-			NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
-			Snapshot:      r.snapshot(),
-			Peers:         slices.Delete(slices.Clone(nodes), at, at+1), Replaces: before,
-		})
+	r.control.bootstrapped = nodes[at].Node.Address
+	return r.data.StartEtcd(ctx, nodes, at, before)
+}
+
+// goesBack reports whether the objects are those of a backup, or lack the last writes.
+// With kine, an earlier run or an unfinished restore may have loaded them.
+func (r *recovery) goesBack() bool {
+	return !r.data.KeepsObjects || r.backup.Record.Recovery.Key != "" || !r.backup.Record.Restoring.Since.IsZero()
+}
+
+// dataText says which objects the cluster has, and what it means that a backup was not needed. That follows a sentence.
+func (r *recovery) dataText() (data, unused string) {
+	if !r.backup.KeepsObjects {
+		return "the data of " + r.backup.Backup.At.Format(time.RFC3339), ""
+	}
+	if r.in.Key != r.backup.Record.Recovery.Key {
+		unused = api.UnusedBackup(r.in.Cluster, r.in.Key)
+	}
+	return r.store.Objects(), unused
 }
 
 // clean deletes revoked secrets and the Node objects of machines that are gone, and updates the objects that name the endpoint:
@@ -328,7 +349,7 @@ func (r *recovery) failed(ctx workflow.Context, err error) error {
 		err = r.patches.Explain(runbook.Fail(runbook.KindOf(err), "%s", runbook.Cause(err)), "and run", remedy.Recover(r.in.Cluster))
 	}
 	key := r.backup.Backup.Key
-	if r.Spec.HasDatabase() { // it has the objects by now
+	if r.store.IsExternal() { // it has the objects by now
 		key = ""
 	}
 	return runbook.Fail(runbook.KindOf(err), kept+". If the new control planes are lost or broken, first replace them with: %s",

@@ -4,6 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // admit records the administrators of the input, and returns the record. The former ones stay for now only if machines are left.
@@ -11,7 +12,7 @@ func (r *recovery) admit(ctx workflow.Context, rec cluster.Record) (cluster.Reco
 	if r.admins == nil {
 		return rec, nil
 	}
-	machines, err := listMachines(ctx, &r.Runbook)
+	machines, err := runbook.ListMachines(ctx, &r.Runbook)
 	switch {
 	case err != nil:
 		return rec, err

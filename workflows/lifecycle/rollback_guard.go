@@ -84,7 +84,7 @@ func (p rollbackGuard) strangeMachines(ctx workflow.Context) string {
 	if p.CloudContext.Account == "" { // the rollback does not touch the cloud
 		return ""
 	}
-	switch machines, err := listMachines(ctx, &p.Runbook); {
+	switch machines, err := runbook.ListMachines(ctx, &p.Runbook); {
 	case err != nil:
 		return "its machines could not be listed (" + runbook.MessageOf(err) + ")"
 	case len(machines) > 0:

@@ -8,7 +8,7 @@ import (
 
 // openAndAdmit reads the record, and lets the administrators of the input in before anything asks a node. If the old control planes stay
 // silent, the proof of their loss decides.
-func openAndAdmit(ctx workflow.Context, s *restoration) (err error) {
+func (s *restoration) openAndAdmit(ctx workflow.Context) (err error) {
 	if err := s.openRecord(ctx); err != nil {
 		return err
 	}
@@ -18,8 +18,8 @@ func openAndAdmit(ctx workflow.Context, s *restoration) (err error) {
 	if s.admins, err = runbook.NewAdministrators(ctx, s.Runbook, s.record, s.in.Admins); s.admins == nil {
 		return err
 	}
-	s.old = s.record.ControlPlanes
-	if err := s.proveGone(ctx); err != nil { // it knows what to do without a load balancer
+	s.data.Old = s.record.ControlPlanes
+	if err := s.data.ProveGone(ctx); err != nil { // it knows what to do without a load balancer
 		return err
 	}
 	if _, err := s.admins.Admit(ctx); err != nil {
@@ -33,7 +33,7 @@ func openAndAdmit(ctx workflow.Context, s *restoration) (err error) {
 }
 
 // admitOnWorkers reaches those through the new control planes for which there was no old one.
-func admitOnWorkers(ctx workflow.Context, s *restoration) (err error) {
+func (s *restoration) admitOnWorkers(ctx workflow.Context) (err error) {
 	if s.admins != nil {
 		_, err = s.admins.AdmitOnNodes(ctx)
 	}

@@ -29,6 +29,9 @@ const (
 // newer than the snapshot. What fails does not fail the restoration: the result names it, and the next change applies what the record
 // says is due.
 func (s *restoration) reapply(ctx workflow.Context) error {
+	if s.data.KeepsObjects {
+		return s.deleteLostNodes(ctx)
+	}
 	spec, ref := s.record.Spec, s.Ref()
 	within := func(what string) workflow.ActivityOptions {
 		return s.Waiting(what, min(reapplyWithin, s.Timing().Joined))
@@ -98,7 +101,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 
 // renewCredential replaces the cluster's own cloud credential in the restored objects. A rotation may have deleted it since, and no new node
 // becomes ready without the cloud's controller. reapply reports a failure. No run of an older release has such a record.
-func renewCredential(ctx workflow.Context, s *restoration) {
+func (s *restoration) renewCredential(ctx workflow.Context) {
 	if activities.HasOwnCredential(s.record) {
 		defer func(blocks bool) { s.BlocksOnRefusal = blocks }(s.BlocksOnRefusal)
 		s.BlocksOnRefusal = false

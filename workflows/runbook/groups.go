@@ -183,6 +183,11 @@ func TargetOf(m api.MemberStatus) wire.UpgradeTarget {
 	return wire.UpgradeTarget{Node: AddressOf(m), Group: m.Group, Role: m.Role}
 }
 
+// ListMachines lists all machines of the cluster.
+func ListMachines(ctx workflow.Context, l *Runbook) ([]cloud.Machine, error) {
+	return Call(ctx, &l.Caller, l.Short("list the machines"), A.Cloud.ListMachines, cloudact.ListMachinesInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})
+}
+
 // Owned lists all resources with the cluster's tags.
 func (l *Runbook) Owned(ctx workflow.Context) (activities.ListOwnedResult, error) {
 	return Call(ctx, &l.Caller, l.Short("list what the cluster owns"), A.Cloud.ListOwned, cloudact.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})

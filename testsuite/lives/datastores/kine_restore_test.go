@@ -309,6 +309,34 @@ func TestKineRecovery(t *testing.T) {
 	})
 }
 
+// The lost database is found after a recovery has chosen the backup.
+func TestKineRecoveryNoticesObjectsThatReturn(t *testing.T) {
+	strickenInACloud(t, lives.File{Planes: 1, Max: 3}, func(s *stricken) {
+		key := s.backUp()
+		s.db.SetObject(lives.LastObject, true)
+		found := s.db.CopyTo("found")
+		s.LoseTemporal()
+		s.vanish(s.Names(lives.Planes)...)
+		s.db.Erase()
+		var refusal error
+		s.LosingResults(nil, func() { // so that each step takes time
+			run, err := s.Client.ExecuteWorkflow(s.T.Context(), client.StartWorkflowOptions{ID: cluster.LifecycleID(lives.Demo), TaskQueue: "ichor"},
+				api.TypeRecoverCluster, api.RecoverInput{Cluster: lives.Demo, Key: key})
+			s.Must(err)
+			s.Soon("the recovery is recorded", func() bool { return s.Record().Recovery != nil })
+			s.use("found", found)
+			refusal = run.Get(s.T.Context(), nil)
+		})
+		if refusal == nil {
+			s.T.Fatal("the recovery reports a backup that it has not loaded")
+		}
+		if said := s.follow(refusal.Error(), "objects by now", remedy.Recover(lives.Demo)); !strings.Contains(said, "with the objects in its database") {
+			s.T.Fatal(said)
+		}
+		s.wantObjects(lives.LastObject)
+	})
+}
+
 // The pool has spare machines, which could join the old etcd.
 func TestKineRestoreOnAPool(t *testing.T) {
 	lives.OnPool(t, lives.PoolCluster{Planes: 3, Datastore: lives.RestoredKine}, lives.Boxes(5), func(p *lives.Pool) {
