@@ -12,9 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
-	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // Steps for addons.
@@ -26,10 +24,7 @@ const (
 
 // releases applies the addons that the record says are due, and deletes the objects of former ones.
 type releases struct {
-	book    *runbook.Runbook
-	cluster *upgrade.Cluster
-	state   *api.UpgradeState
-	outcome *outcome
+	*scope
 	// removeAll and remove confirm the removal of all addons that the spec lacks, or of some.
 	removeAll bool
 	remove    []string
@@ -42,14 +37,14 @@ type releases struct {
 // beginAddons applies the namespaces and definitions of the addons that are due, if manifests are to be applied that are not the same
 // in the spec before: these may have objects of kinds that an addon brings. It fails only when it is cancelled.
 func (a *releases) beginAddons(ctx workflow.Context, before cluster.Spec) error {
-	rec := a.cluster.Resolved.Record
+	rec := a.Cluster.Resolved.Record
 	names := plan.PendingAddons(rec)
 	changed := slices.ContainsFunc(rec.Spec.Manifests, func(now cluster.Manifest) bool { return !slices.Contains(before.Manifests, now) })
 	if len(names) == 0 || !changed {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting("apply addons before manifests", a.book.Timing().Joined), runbook.A.Addons.InstallAddons,
-		addons.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Begin: true, NoHooks: true, Patience: a.addonPatience()})
+	_, err := runbook.Call(ctx, &a.Book.Caller, a.Book.Waiting("apply addons before manifests", a.Book.Timing().Joined), runbook.A.Addons.InstallAddons,
+		addons.InstallAddonsInput{Ref: a.Book.Ref(), Names: names, Begin: true, NoHooks: true, Patience: a.addonPatience()})
 	if err != nil && ctx.Err() == nil {
 		workflow.GetLogger(ctx).Warn("addons are applied after the manifests", "error", runbook.MessageOf(err))
 	}
@@ -59,21 +54,21 @@ func (a *releases) beginAddons(ctx workflow.Context, before cluster.Spec) error 
 // installAddons applies the addons that the record says are to be applied, and returns those that stay pending. An addon
 // that fails does not stop the run: the result names it, and the next run tries it again.
 func (a *releases) installAddons(ctx workflow.Context) (left []string, err error) {
-	names := plan.PendingAddons(a.cluster.Resolved.Record)
+	names := plan.PendingAddons(a.Cluster.Resolved.Record)
 	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(a.tried, name) })
 	if len(names) == 0 {
 		return a.left, nil
 	}
 	a.tried = append(a.tried, names...)
-	err = a.book.Step(ctx, stepAddons, func(ctx workflow.Context) error {
-		out, err := a.applyAddons(ctx, addons.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Again: a.state.RetriedAddons})
+	err = a.Book.Step(ctx, stepAddons, func(ctx workflow.Context) error {
+		out, err := a.applyAddons(ctx, addons.InstallAddonsInput{Ref: a.Book.Ref(), Names: names, Again: a.State.RetriedAddons})
 		if err != nil {
 			return err
 		}
 		a.applied = append(a.applied, out.Applied...)
 		a.warnOfAddons(out.Problems)
 		for _, object := range out.Kept {
-			a.book.Note(ctx, "left as it is: %s", object)
+			a.Book.Note(ctx, "left as it is: %s", object)
 		}
 		for _, name := range names {
 			if slices.Contains(out.Applied, name) {
@@ -82,31 +77,31 @@ func (a *releases) installAddons(ctx workflow.Context) (left []string, err error
 				a.left = append(a.left, name)
 			}
 		}
-		a.book.SetDetail(ctx, stepAddons, "%d of %s", len(out.Applied), phrase.Count(len(names), "addon"))
+		a.Book.SetDetail(ctx, stepAddons, "%d of %s", len(out.Applied), phrase.Count(len(names), "addon"))
 		return nil
 	})
 	return a.left, err
 }
 
 // addonPatience is how long addons may wait without any progress before people are told: three minutes with the default backoff.
-func (a *releases) addonPatience() time.Duration { return 90 * a.book.Timing().Backoff }
+func (a *releases) addonPatience() time.Duration { return 90 * a.Book.Timing().Backoff }
 
 // applyAddons applies addons. The upgrade is blocked while they are stuck.
 func (a *releases) applyAddons(ctx workflow.Context, in addons.InstallAddonsInput) (out addons.InstallAddonsResult, err error) {
 	install := func() error {
-		out, err = runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepAddons, a.book.Timing().Joined), runbook.A.Addons.InstallAddons, in)
+		out, err = runbook.Call(ctx, &a.Book.Caller, a.Book.Waiting(stepAddons, a.Book.Timing().Joined), runbook.A.Addons.InstallAddons, in)
 		return err
 	}
 	if in.Patience = a.addonPatience(); install() == nil && out.Stuck != "" {
 		in.Patience = 0
-		err = a.book.BlockedWhile(ctx, out.Stuck, install)
+		err = a.Book.BlockedWhile(ctx, out.Stuck, install)
 	}
 	return out, err
 }
 
 func (a *releases) warnOfAddons(problems []wire.AddonProblem) {
 	for _, p := range problems {
-		a.outcome.warnings = append(a.outcome.warnings, plan.Refusal{Field: "addon " + p.Addon, Reason: p.ObjectProblem.String()})
+		a.Warnings = append(a.Warnings, plan.Refusal{Field: "addon " + p.Addon, Reason: p.ObjectProblem.String()})
 		if p.Failed {
 			a.outcome.failedAddons = append(a.outcome.failedAddons, p.Addon)
 		}
@@ -120,7 +115,7 @@ func (a *releases) prune(ctx workflow.Context) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return a.book.Step(ctx, stepPruneAddons, func(ctx workflow.Context) error { return a.pruneAddons(ctx, names) })
+	return a.Book.Step(ctx, stepPruneAddons, func(ctx workflow.Context) error { return a.pruneAddons(ctx, names) })
 }
 
 // wereApplied reports whether this run has applied addons that may not be healthy yet.
@@ -128,15 +123,15 @@ func (a *releases) wereApplied(workflow.Context) bool { return len(a.applied) > 
 
 // await waits until the addons that this run has applied are healthy.
 func (a *releases) await(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepHealth, a.book.Timing().Joined), runbook.A.Addons.WaitAddons,
-		addons.WaitAddonsInput{Ref: a.book.Ref(), Names: a.applied})
+	out, err := runbook.Call(ctx, &a.Book.Caller, a.Book.Waiting(stepHealth, a.Book.Timing().Joined), runbook.A.Addons.WaitAddons,
+		addons.WaitAddonsInput{Ref: a.Book.Ref(), Names: a.applied})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	a.applied = nil
 	a.warnOfAddons(out.Problems)
 	if err != nil {
-		a.outcome.warnings = append(a.outcome.warnings,
+		a.Warnings = append(a.Warnings,
 			plan.Refusal{Field: "addons", Reason: "cannot determine whether they are healthy: " + runbook.MessageOf(err)})
 	}
 	return nil
@@ -146,32 +141,32 @@ func (a *releases) await(ctx workflow.Context) error {
 // those whose removal is confirmed.
 func (a *releases) prunedAddons(ctx workflow.Context) []string {
 	var out []string
-	for _, f := range a.cluster.Resolved.Record.Former.Addons {
+	for _, f := range a.Cluster.Resolved.Record.Former.Addons {
 		name := f.Name
 		switch {
 		case slices.Contains(out, name):
-		case f.StaysIn(a.cluster.Resolved.Record.Spec) || a.removeAll || slices.Contains(a.remove, name):
+		case f.StaysIn(a.Cluster.Resolved.Record.Spec) || a.removeAll || slices.Contains(a.remove, name):
 			out = append(out, name)
 		default:
-			a.book.Note(ctx, "addon %s is not in the spec, and its objects stay, because their deletion was not approved", name)
+			a.Book.Note(ctx, "addon %s is not in the spec, and its objects stay, because their deletion was not approved", name)
 		}
 	}
 	return out
 }
 
 func (a *releases) pruneAddons(ctx workflow.Context, names []string) error {
-	a.state.Begun = true
-	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Refusable(stepPruneAddons, a.book.Timing().Joined), runbook.A.Addons.PruneAddons,
-		addons.PruneAddonsInput{Ref: a.book.Ref(), Names: names})
+	a.State.Begun = true
+	out, err := runbook.Call(ctx, &a.Book.Caller, a.Book.Refusable(stepPruneAddons, a.Book.Timing().Joined), runbook.A.Addons.PruneAddons,
+		addons.PruneAddonsInput{Ref: a.Book.Ref(), Names: names})
 	if err != nil {
 		return err
 	}
 	a.warnOfAddons(out.Problems)
 	for _, object := range out.Kept {
-		a.book.Note(ctx, "not deleted: %s", object)
+		a.Book.Note(ctx, "not deleted: %s", object)
 	}
 	if out.Count > 0 {
 		a.outcome.others = append(a.outcome.others, phrase.Count(out.Count, "object")+" of removed addons deleted")
 	}
-	return a.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{PrunedAddons: out.Done})
+	return a.Cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{PrunedAddons: out.Done})
 }

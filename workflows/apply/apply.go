@@ -11,7 +11,6 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -97,26 +96,6 @@ func (a *application) begin(ctx workflow.Context) error {
 	return workflow.SetQueryHandler(ctx, api.QueryProgress, func() (api.Progress, error) { return a.CurrentProgress(), nil })
 }
 
-// find reads the record, and refuses what was reviewed for another one.
-func (a *application) find(ctx workflow.Context) error {
-	name := a.in.Metadata.Name
-	rec, err := runbook.Call(ctx, &a.Caller, a.Short("read the record"), runbook.A.Records.GetRecord, activities.GetRecordInput{Name: name})
-	if err != nil && runbook.KindOf(err) != fault.NotFound {
-		return err
-	}
-	a.record = rec
-	switch reviewed := a.in.From; {
-	case rec.Phase == cluster.PhaseDeleting:
-		return runbook.Fail(fault.Conflict, "cluster %q is partially deleted; run: %s", name, remedy.FinishDeletion(name))
-	case reviewed != "" && reviewed != rec.SpecDigest && a.in.State == nil: // the run itself changes the record later
-		return runbook.Fail(fault.Conflict, "the cluster's spec has changed since the plan was made; make and review a new plan")
-	}
-	if err := a.refuseOthers(ctx); err != nil {
-		return err
-	}
-	return a.relabel(ctx)
-}
-
 // enableRepair ends the wait of repair for an apply. No record of runbook.Release2 has that, so it needs no version gate.
 func (a *application) enableRepair(ctx workflow.Context) error {
 	if !a.record.Temporal.RepairOff {
@@ -159,7 +138,7 @@ func (a *application) change(ctx workflow.Context, c *change, all phases) (api.A
 		return api.ApplyResult{}, err
 	}
 	changed, err := c.run(ctx, all)
-	a.unreachable = c.state.Unreachable
+	a.unreachable = c.State.Unreachable
 	out := api.ApplyResult{UpgradeResult: changed, Endpoint: rec.Endpoint}
 	if err == nil {
 		err = all.run(ctx, &a.Runbook, restoring)

@@ -5,21 +5,25 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/repair"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
+// scope is what all objects of a change share.
+type scope struct {
+	*upgrade.Scope
+	control *upgrade.Control
+	stages  *upgrade.Stages
+	outcome outcome
+}
+
 // change is the change of a cluster that exists: its loop, and the objects that do the work of its phases.
 type change struct {
-	name         string
-	planOnly     bool
-	book         *runbook.Runbook
-	planProgress *upgrade.PlanProgress
-	state        *api.UpgradeState
-	control      *upgrade.Control
-	stages       *upgrade.Stages
+	*scope
+	name string
 
 	addons     *releases
 	database   *database
@@ -39,69 +43,56 @@ type change struct {
 	unfinished *unfinished
 }
 
-// newChange gives each object of a change what it needs. The planner completes the strategy of the input from the spec. nextRun
+// newChange makes the objects of a change. The planner completes the strategy of the input from the spec. nextRun
 // continues the workflow as new; a plan needs none.
 func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow.Context, *api.UpgradeState) error) *change {
 	book := &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return ctx.Err() != nil }}}
-	known, planProgress, state, strategy, out := &upgrade.Cluster{Book: book}, &upgrade.PlanProgress{}, &api.UpgradeState{}, &in.Strategy, &outcome{}
-	known.Lose = in.Lose
+	s := &scope{Scope: &upgrade.Scope{
+		Book: book, Cluster: &upgrade.Cluster{Book: book, Lose: in.Lose}, PlanProgress: &upgrade.PlanProgress{}, State: &api.UpgradeState{},
+		Strategy: &in.Strategy, PlanOnly: in.PlanOnly,
+	}}
 	if in.State != nil { // an earlier run left it
-		*state = *in.State
+		*s.State = *in.State
 	}
-	control := &upgrade.Control{
-		Book: book, Cluster: known, PlanProgress: planProgress, State: state, Strategy: strategy, PlanOnly: in.PlanOnly, Continued: in.State != nil,
-		NextRun: nextRun,
+	s.control = &upgrade.Control{
+		Scope: s.Scope, Continued: in.State != nil, NextRun: nextRun,
 		Replace: func(ctx workflow.Context, node string, lose live.LossConsent) (api.ReplaceNodeResult, bool, error) {
-			return repair.ReplaceWithin(ctx, book, known.ReportingGroups(), node, lose)
+			return repair.ReplaceWithin(ctx, book, s.Cluster.ReportingGroups(), node, lose)
 		},
 	}
-	drain := &drains{book: book, cluster: known, strategy: strategy, warnings: &out.warnings}
-
-	c := &change{name: in.Cluster, planOnly: in.PlanOnly, book: book, planProgress: planProgress, state: state, control: control}
-	c.first = &firstNodes{book: book, cluster: known, planOnly: in.PlanOnly}
-	c.gates = &gates{book: book, state: state, strategy: strategy}
-	c.addons = &releases{book: book, cluster: known, state: state, outcome: out, removeAll: in.Prune, remove: in.RemoveAddons}
-	c.manifests = &manifests{book: book, cluster: known, state: state, outcome: out, addons: c.addons, gates: c.gates, mayPrune: in.Prune}
-	c.stages = &upgrade.Stages{
-		Book: book, Cluster: known, PlanProgress: planProgress, State: state, Strategy: strategy, Control: control, Warnings: &out.warnings,
-		ApplyObjects: c.manifests.apply,
-	}
-	c.network = &network{book: book, cluster: known, planProgress: planProgress, state: state, control: control, stages: c.stages}
-	c.settings = &settings{book: book, cluster: known, state: state, control: control, stages: c.stages, network: c.network, drains: drain}
-	c.members = &membership{
-		book: book, cluster: known, planProgress: planProgress, state: state, strategy: strategy, control: control, stages: c.stages, drains: drain,
-		hasFile: in.Spec != nil,
-	}
-	c.removals = &removals{book: book, cluster: known, members: c.members, outcome: out}
-	c.sizes = &sizes{
-		book: book, cluster: known, state: state, strategy: strategy, control: control, outcome: out,
-		confirmed: in.Shrink && !in.PlanOnly, only: in.ShrinkGroups,
-	}
-	c.unfinished = &unfinished{cluster: known, planProgress: planProgress, state: state, stages: c.stages, manifests: c.manifests, addons: c.addons}
-	c.replacing = &replacements{book: book, cluster: known, state: state, strategy: strategy, outcome: out}
-	c.round = &round{
-		book: book, cluster: known, planProgress: planProgress, state: state, stages: c.stages,
-		manifests: c.manifests, members: c.members, settings: c.settings,
-	}
+	c := &change{scope: s, name: in.Cluster, first: &firstNodes{s}, gates: &gates{s}, network: &network{s}, replacing: &replacements{s}}
+	c.addons = &releases{scope: s, removeAll: in.Prune, remove: in.RemoveAddons}
+	c.manifests = &manifests{scope: s, addons: c.addons, gates: c.gates, mayPrune: in.Prune}
+	s.stages = &upgrade.Stages{Scope: s.Scope, Control: s.control, ApplyObjects: c.manifests.apply}
+	c.settings = &settings{scope: s, network: c.network, drains: &drains{s}}
+	c.members = &membership{scope: s, drains: &drains{s}, hasFile: in.Spec != nil}
+	c.removals = &removals{scope: s, members: c.members}
+	c.sizes = &sizes{scope: s, confirmed: in.Shrink && !in.PlanOnly, only: in.ShrinkGroups}
+	c.unfinished = &unfinished{scope: s, manifests: c.manifests, addons: c.addons}
+	c.round = &round{scope: s, manifests: c.manifests, members: c.members, settings: c.settings}
 	c.planner = &planner{
-		book: book, cluster: known, planProgress: planProgress, state: state, strategy: strategy, control: control, stages: c.stages,
-		settings: c.settings, members: c.members, removals: c.removals, outcome: out, name: in.Cluster, change: in.UpgradeChange, planOnly: in.PlanOnly,
+		scope: s, settings: c.settings, members: c.members, removals: c.removals, name: in.Cluster, change: in.UpgradeChange,
 		override: overrideOf(ctx, in), failsIfRefused: failsIfRefused(ctx),
 	}
-	c.roles = cloudRoles{book: book, cluster: known, planner: c.planner, addons: c.addons, outcome: out}
-	c.database = &database{
-		book: book, cluster: known, planProgress: planProgress, state: state, strategy: strategy, control: control, planner: c.planner, outcome: out,
-	}
-	c.reporter = &reporter{
-		book: book, cluster: known, planProgress: planProgress, state: state, control: control, manifests: c.manifests, members: c.members, sizes: c.sizes,
-		outcome: out, planOnly: in.PlanOnly,
-	}
+	c.roles = cloudRoles{scope: s, planner: c.planner, addons: c.addons}
+	c.database = &database{scope: s, planner: c.planner}
+	c.reporter = &reporter{scope: s, manifests: c.manifests, members: c.members, sizes: c.sizes}
 	return c
+}
+
+// overrideOf returns what an input says about the strategy, whoever has sent it. Only that of the run before is merged already, and may
+// leave out what is false or empty.
+func overrideOf(ctx workflow.Context, in *api.UpgradeInput) upgradeplan.StrategyOverride {
+	continued := in.State != nil && workflow.GetInfo(ctx).ContinuedExecutionRunID != "" // a copied input has a state, too
+	if !in.ReplaceStrategy && continued {
+		return upgradeplan.Complete(in.Strategy)
+	}
+	return in.Override(in.Strategy)
 }
 
 // begin makes the run visible, with the steps of the plan as pending. Those of later phases appear when they begin.
 func (c *change) begin(ctx workflow.Context, kind string, all phases) error {
-	if err := c.book.Begin(ctx, kind, cluster.Ref{Name: c.name}, cluster.PhaseUpgrading, all.steps(planning)); err != nil {
+	if err := c.Book.Begin(ctx, kind, cluster.Ref{Name: c.name}, cluster.PhaseUpgrading, all.steps(planning)); err != nil {
 		return err
 	}
 	return workflow.SetQueryHandler(ctx, api.QueryUpgrade, c.reporter.status)
@@ -112,7 +103,7 @@ func (c *change) run(ctx workflow.Context, all phases) (api.UpgradeResult, error
 	if err := c.begin(ctx, api.TypeRollingUpgrade, all); err != nil {
 		return api.UpgradeResult{}, err
 	}
-	c.book.Page = c.control.Page
+	c.Book.Page = c.control.Page
 	if err := c.control.Handle(ctx); err != nil {
 		return api.UpgradeResult{}, err
 	}
@@ -137,11 +128,11 @@ func (c *change) loop(ctx workflow.Context, all phases) error {
 	for {
 		left, err := c.iterate(ctx, all)
 		switch {
-		case err != nil && c.state.Begun && ctx.Err() == nil && runbook.KindOf(err) != "" && !workflow.IsContinueAsNewError(err):
+		case err != nil && c.State.Begun && ctx.Err() == nil && runbook.KindOf(err) != "" && !workflow.IsContinueAsNewError(err):
 			if err := c.control.WaitForOperator(ctx, runbook.MessageOf(err)); err != nil {
 				return err
 			}
-			c.state.Rounds = 1
+			c.State.Rounds = 1
 		case err != nil || !left:
 			return err
 		}
@@ -151,13 +142,13 @@ func (c *change) loop(ctx workflow.Context, all phases) error {
 // iterate reads the state of all nodes, plans, and changes. It reports whether another iteration has to search for nodes
 // that have joined meanwhile; if not, it concludes.
 func (c *change) iterate(ctx workflow.Context, all phases) (bool, error) {
-	c.planProgress.ForgetNodes()
+	c.PlanProgress.ForgetNodes()
 	c.members.changed = false
-	if err := all.run(ctx, c.book, planning); err != nil || c.planOnly {
+	if err := all.run(ctx, c.Book, planning); err != nil || c.PlanOnly {
 		return false, c.planner.resizeDespite(ctx, err)
 	}
-	planned := c.replacing.cluster.ReportingGroups()
-	if err := all.run(ctx, c.book, changing); err != nil || c.round.hasStages(ctx) || c.members.changed {
+	planned := c.Cluster.ReportingGroups()
+	if err := all.run(ctx, c.Book, changing); err != nil || c.round.hasStages(ctx) || c.members.changed {
 		return true, err
 	}
 	if again, err := c.replacing.awaitJoining(ctx, planned); again || err != nil {
@@ -166,5 +157,5 @@ func (c *change) iterate(ctx workflow.Context, all phases) (bool, error) {
 	if again, err := c.roles.publish(ctx); again || err != nil {
 		return true, err
 	}
-	return false, all.run(ctx, c.book, concluding)
+	return false, all.run(ctx, c.Book, concluding)
 }

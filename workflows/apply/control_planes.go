@@ -7,7 +7,10 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/versionact"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
@@ -15,7 +18,6 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // Steps of an upgrade that change which control planes there are.
@@ -26,14 +28,8 @@ const (
 
 // membership brings the control planes to the wanted number and settings, one after the other.
 type membership struct {
-	book         *runbook.Runbook
-	cluster      *upgrade.Cluster
-	planProgress *upgrade.PlanProgress
-	state        *api.UpgradeState
-	strategy     *upgradeplan.UpgradeStrategy
-	control      *upgrade.Control
-	stages       *upgrade.Stages
-	drains       *drains
+	*scope
+	drains *drains
 	// hasFile says that the change comes with a whole spec.
 	hasFile bool
 
@@ -47,22 +43,22 @@ type membership struct {
 
 // controlPlaneStates describes the control planes by the last reports of their group.
 func (m *membership) controlPlaneStates() []plan.ControlPlane {
-	former := m.cluster.FormerMachines(cluster.ControlPlaneGroup)
+	former := m.Cluster.FormerMachines(cluster.ControlPlaneGroup)
 	// What the cloud says of a new machine is no reason to replace it again. It may have been added before its patches were recorded.
 	former = slices.DeleteFunc(former, func(id string) bool {
-		return slices.Contains(m.cluster.NewControlPlanes, id) && !m.cluster.NeedsNewMachine(cluster.ControlPlaneGroup, id)
+		return slices.Contains(m.Cluster.NewControlPlanes, id) && !m.Cluster.NeedsNewMachine(cluster.ControlPlaneGroup, id)
 	})
-	if !m.book.Spec.AddsControlPlanes() { // its group gets the settings for the next restore, which the last comparison names
+	if !m.Book.Spec.AddsControlPlanes() { // its group gets the settings for the next restore, which the last comparison names
 		former = nil
 	}
 	var out []plan.ControlPlane
-	for _, s := range m.book.Group(cluster.ControlPlaneGroup).Members {
+	for _, s := range m.Book.Group(cluster.ControlPlaneGroup).Members {
 		if !s.Counted() {
 			continue
 		}
 		c := plan.ControlPlane{
 			ID: s.ID, State: plan.ControlPlaneJoins, Former: slices.Contains(former, s.ID), NotReady: !s.Ready(), Since: s.Since,
-			Leader: m.cluster.FindObserved(s.ID).Leader, LeftEtcd: m.cluster.FindObserved(s.ID).LeftEtcd,
+			Leader: m.Cluster.FindObserved(s.ID).Leader, LeftEtcd: m.Cluster.FindObserved(s.ID).LeftEtcd,
 		}
 		switch s.Phase {
 		case api.MemberReady:
@@ -78,7 +74,7 @@ func (m *membership) controlPlaneStates() []plan.ControlPlane {
 // wantedControlPlanes is how many control planes there have to be. Without a file these are no fewer than
 // exist, since a run that was stopped may have left more than the record says.
 func (m *membership) wantedControlPlanes(all []plan.ControlPlane) int {
-	want := m.cluster.Resolved.Spec.ControlPlane.Replicas
+	want := m.Cluster.Resolved.Spec.ControlPlane.Replicas
 	if !m.hasFile {
 		want = plan.ControlPlanesToKeep(all, want)
 	}
@@ -90,8 +86,8 @@ func (m *membership) wantedControlPlanes(all []plan.ControlPlane) int {
 func (m *membership) lacksControlPlanes(ctx workflow.Context) bool {
 	all := m.controlPlaneStates()
 	have, want := len(all), m.wantedControlPlanes(all)
-	some := have > 0 && want > 0 && (have < want || m.book.Spec.ControlPlane.Replicas < m.cluster.Resolved.Spec.ControlPlane.Replicas)
-	urgent := have == 2 && len(m.planProgress.Plan.Stages) > 0 && !m.hasFailedAdditions(ctx)
+	some := have > 0 && want > 0 && (have < want || m.Book.Spec.ControlPlane.Replicas < m.Cluster.Resolved.Spec.ControlPlane.Replicas)
+	urgent := have == 2 && len(m.PlanProgress.Plan.Stages) > 0 && !m.hasFailedAdditions(ctx)
 	return some && (urgent || !m.awaitsTalos() && !m.fixesFirst())
 }
 
@@ -115,7 +111,7 @@ func (m *membership) controlPlanesLeft() string {
 		if c.State == plan.ControlPlaneServes {
 			serve++
 		}
-		if s, _ := m.book.FindMember(c.ID); c.Former {
+		if s, _ := m.Book.FindMember(c.ID); c.Former {
 			former = append(former, s.Name)
 		}
 	}
@@ -158,19 +154,18 @@ func (m *membership) grow(ctx workflow.Context) error {
 // number is recorded with the rest, after the last has joined: a group that starts again creates as many as the
 // record says.
 func (m *membership) recordSettings(ctx workflow.Context) error {
-	machines := machineSettings{book: m.book, cluster: m.cluster}
-	spec, differs := machines.wanted()
+	spec, differs := m.wantedMachines()
 	if !differs {
 		return nil
 	}
 	if err := m.awaitFirstAdmission(ctx); err != nil {
 		return err
 	}
-	stage, err := machines.pin(ctx, spec)
+	stage, err := m.pinMachines(ctx, spec)
 	if err != nil {
 		return err
 	}
-	m.state.Begun = true
+	m.State.Begun = true
 	return m.stages.CommitAndApply(ctx, &stage)
 }
 
@@ -207,7 +202,7 @@ func (m *membership) change(ctx workflow.Context, step string) error {
 			}
 		}
 		m.changed = true
-		m.book.SetDetail(ctx, step, "%s", what)
+		m.Book.SetDetail(ctx, step, "%s", what)
 		switch next {
 		case plan.AddControlPlane:
 			key := fmt.Sprintf("%s-%d", workflow.GetInfo(ctx).OriginalRunID, m.joined)
@@ -233,30 +228,30 @@ func (m *membership) describe(next plan.ControlPlaneStep, id string, all []plan.
 	verb := string(next)
 	if next == plan.AddControlPlane {
 		id, verb = plan.ControlPlaneToRemove(all), "add a control plane in place of"
-		if reinstallsPlane(m.cluster, all, want) {
+		if reinstallsPlane(m.Cluster, all, want) {
 			verb = "reinstall"
 		}
 	}
-	member, _ := m.book.FindMember(id)
+	member, _ := m.Book.FindMember(id)
 	return verb + " " + member.Name
 }
 
 // read asks the group for its members, and the cloud for their zones if they are in several.
 func (m *membership) read(ctx workflow.Context) ([]plan.ControlPlane, error) {
-	if err := m.book.AskGroups(ctx, []string{cluster.GroupID(m.book.Ref().Name, cluster.ControlPlaneGroup)}); err != nil {
+	if err := m.Book.AskGroups(ctx, []string{cluster.GroupID(m.Book.Ref().Name, cluster.ControlPlaneGroup)}); err != nil {
 		return nil, err
 	}
 	all := m.controlPlaneStates()
 	if len(all) > m.wantedControlPlanes(all) {
-		if err := readVIPs(ctx, m.book, all); err != nil {
+		if err := readVIPs(ctx, m.Book, all); err != nil {
 			return nil, err
 		}
 	}
-	if len(m.cluster.Resolved.Spec.ControlPlane.Zones) < 2 {
+	if len(m.Cluster.Resolved.Spec.ControlPlane.Zones) < 2 {
 		return all, nil
 	}
-	machines, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("find the zones of control planes"), runbook.A.Cloud.ListMachines,
-		cloudact.ListMachinesInput{Cloud: m.book.Spec.Cloud, Owner: cloud.Owner{Cluster: m.book.Ref(), Group: cluster.ControlPlaneGroup}})
+	machines, err := runbook.Call(ctx, &m.Book.Caller, m.Book.Short("find the zones of control planes"), runbook.A.Cloud.ListMachines,
+		cloudact.ListMachinesInput{Cloud: m.Book.Spec.Cloud, Owner: cloud.Owner{Cluster: m.Book.Ref(), Group: cluster.ControlPlaneGroup}})
 	for i := range all {
 		for _, machine := range machines {
 			if machine.Ref.ID == all[i].ID {
@@ -301,8 +296,8 @@ func staying(all []plan.ControlPlane, want int) []plan.ControlPlane {
 func (m *membership) disruption(have int, what string) *runbook.Disruption {
 	switch {
 	case have == 2:
-		return m.book.Disruption(plan.ForQuorum)
-	case m.strategy.Approve == upgradeplan.ApproveStage:
+		return m.Book.Disruption(plan.ForQuorum)
+	case m.Strategy.Approve == upgradeplan.ApproveStage:
 		return m.control.Disruption("control planes", "other control planes")
 	}
 	return m.control.Disruption(what, what)
@@ -332,10 +327,24 @@ func (m *membership) prepare(ctx workflow.Context, next plan.ControlPlaneStep) e
 	if err := m.stages.SaveEtcd(ctx); err != nil {
 		return err
 	}
-	m.state.Begun = true
+	m.State.Begun = true
 	return nil
 }
 
 func (m *membership) members(without ...string) runbook.ControlPlanes {
-	return runbook.ControlPlanes{Runbook: m.book, Without: without}
+	return runbook.ControlPlanes{Runbook: m.Book, Without: without}
+}
+
+// wantedMachines returns the recorded spec with the wanted flavor, disk and placement of control planes, and whether they differ from the recorded ones.
+func (s *scope) wantedMachines() (spec cluster.Spec, differs bool) {
+	spec, want := s.Book.Spec, s.Cluster.Resolved.Spec.ControlPlane
+	cp := &spec.ControlPlane
+	cp.Flavor, cp.DiskGiB, cp.Zone, cp.Zones, cp.AntiAffinity = want.Flavor, want.DiskGiB, want.Zone, want.Zones, want.AntiAffinity
+	return spec, !api.Equal(spec.ControlPlane, s.Book.Spec.ControlPlane)
+}
+
+// pinMachines renders a spec with the recorded versions.
+func (s *scope) pinMachines(ctx workflow.Context, spec cluster.Spec) (wire.PinnedStage, error) {
+	return runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render the configs of control planes"), runbook.A.Versions.FreezeLeg,
+		versionact.PinStageInput{Ref: s.Book.Ref(), Spec: spec, To: activities.VersionsOf(s.Cluster.Resolved.Record.Pinned)})
 }

@@ -15,7 +15,7 @@ const stepRemoveFailed = "remove failed control planes"
 // fixesFirst reports whether the stages of a corrective change come before more control planes, which would get the recorded config that
 // has broken the others.
 func (m *membership) fixesFirst() bool {
-	return len(m.planProgress.Plan.Stages) > 0 && m.stages.HasBrokenControlPlane()
+	return len(m.PlanProgress.Plan.Stages) > 0 && m.stages.HasBrokenControlPlane()
 }
 
 // failedAdditions names the control planes beyond the recorded number that have failed before a corrective change. They may vote in etcd,
@@ -26,8 +26,8 @@ func (m *membership) failedAdditions() (ids, names []string) {
 		return nil, nil
 	}
 	for _, c := range all {
-		if c.State == plan.ControlPlaneFailed && len(all)-len(ids) > m.book.Spec.ControlPlane.Replicas {
-			member, _ := m.book.FindMember(c.ID)
+		if c.State == plan.ControlPlaneFailed && len(all)-len(ids) > m.Book.Spec.ControlPlane.Replicas {
+			member, _ := m.Book.FindMember(c.ID)
 			ids, names = append(ids, c.ID), append(names, member.Name)
 		}
 	}
@@ -54,7 +54,7 @@ func (m *membership) removeFailedAdditions(ctx workflow.Context) error {
 		}
 		ids, names = m.failedAdditions()
 	}
-	m.state.Begun = true
+	m.State.Begun = true
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
 	m.changed = true

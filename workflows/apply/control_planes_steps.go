@@ -23,11 +23,11 @@ import (
 // add asks the group for a control plane, or to try one again, and waits until it votes in etcd and its node is
 // ready. The record names it before it can vote, so that a restore of etcd knows all members.
 func (m *membership) add(ctx workflow.Context, key, zone string) error {
-	if !m.book.Spec.AddsControlPlanes() {
-		return runbook.Fail(fault.Unsafe, "%s", plan.OnlyByRestore(m.book.Ref().Name))
+	if !m.Book.Spec.AddsControlPlanes() {
+		return runbook.Fail(fault.Unsafe, "%s", plan.OnlyByRestore(m.Book.Ref().Name))
 	}
-	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("ask for a control plane"), runbook.A.Groups.JoinControlPlane,
-		temporalact.JoinInput{Ref: m.book.Ref(), Key: key, Zone: zone})
+	out, err := runbook.Call(ctx, &m.Book.Caller, m.Book.Short("ask for a control plane"), runbook.A.Groups.JoinControlPlane,
+		temporalact.JoinInput{Ref: m.Book.Ref(), Key: key, Zone: zone})
 	if err != nil {
 		return err
 	}
@@ -40,26 +40,26 @@ func (m *membership) add(ctx workflow.Context, key, zone string) error {
 		return err
 	}
 	wait := func(ctx workflow.Context, s api.MemberStatus) error {
-		return m.book.WaitMachineAPI(ctx, runbook.TargetOf(s))
+		return m.Book.WaitMachineAPI(ctx, runbook.TargetOf(s))
 	}
 	if member, err = m.members().AwaitBoot(ctx, member, wait, m.replaceSilent); err != nil {
 		return err
 	}
-	if _, err := m.members().WaitVoters(ctx, upgrade.StableTime(*m.strategy)); err != nil {
+	if _, err := m.members().WaitVoters(ctx, upgrade.StableTime(*m.Strategy)); err != nil {
 		return err
 	}
 	if member, err = m.await(ctx, member.Name, runbook.Ready); err != nil {
 		return err
 	}
 	if err = m.members().WaitWorking(ctx, member); err == nil {
-		m.state.ChangedNodes.Note(api.NodeAdded, member.ID)
+		m.State.ChangedNodes.Note(api.NodeAdded, member.ID)
 	}
 	return err
 }
 
 // admit notes a new control plane, and adds it to the endpoint and the record.
 func (m *membership) admit(ctx workflow.Context, member api.MemberStatus) error {
-	m.cluster.NewControlPlanes = append(m.cluster.NewControlPlanes, member.ID)
+	m.Cluster.NewControlPlanes = append(m.Cluster.NewControlPlanes, member.ID)
 	return m.publish(ctx, m.members())
 }
 
@@ -74,9 +74,9 @@ func (m *membership) replaceSilent(ctx workflow.Context, silent api.MemberStatus
 // await waits until ok is true for a new control plane. A cancelled run does not wait for a group that creates
 // nothing.
 func (m *membership) await(ctx workflow.Context, name string, ok func(api.MemberStatus) bool) (api.MemberStatus, error) {
-	group := m.book.Group(cluster.ControlPlaneGroup)
+	group := m.Book.Group(cluster.ControlPlaneGroup)
 	member, err := m.members().Await(ctx, name, func(s api.MemberStatus) bool {
-		return ok(s) || m.book.Cancelled() && group.Blocked+group.Paused != ""
+		return ok(s) || m.Book.Cancelled() && group.Blocked+group.Paused != ""
 	})
 	if err == nil && !ok(member) {
 		err = runbook.Fail(fault.Conflict, "%s is not ready, and its group creates no machine: %s", name, cmp.Or(group.Blocked, group.Paused))
@@ -86,8 +86,8 @@ func (m *membership) await(ctx workflow.Context, name string, ok func(api.Member
 
 // remove takes a control plane out of the endpoint and of etcd, and then deletes its machine and its Node object.
 func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id string) error {
-	member, _ := m.book.FindMember(id)
-	former := slices.Contains(m.cluster.FormerMachines(cluster.ControlPlaneGroup), id)
+	member, _ := m.Book.FindMember(id)
+	former := slices.Contains(m.Cluster.FormerMachines(cluster.ControlPlaneGroup), id)
 	serves := member.Phase == api.MemberReady
 	if serves {
 		if err := m.relieve(ctx, x, member); err != nil {
@@ -96,14 +96,14 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 	}
 	// Even if its node is not ready, it may be a healthy member of etcd, and one of two then has to agree to leave.
 	leaves := func(these runbook.ControlPlanes) error {
-		in := etcdact.RemoveEtcdMemberInput{Ref: m.book.Ref(), Nodes: these.Targets(), Name: member.Name, Alive: true}
+		in := etcdact.RemoveEtcdMemberInput{Ref: m.Book.Ref(), Nodes: these.Targets(), Name: member.Name, Alive: true}
 		if !member.HasNoMachine() && len(these.Without) == 0 {
 			in.Volumes = m.drains.volumeCheck(cluster.ControlPlaneGroup) // one that is not drained has had no check yet
 		}
 		return these.RemoveFromEtcd(ctx, x, "remove "+member.Name+" from etcd", id, in)
 	}
 	all := m.members()
-	all.NeedsHealthy = serves && !m.cluster.FindObserved(id).LeftEtcd
+	all.NeedsHealthy = serves && !m.Cluster.FindObserved(id).LeftEtcd
 	if err := leaves(all); err != nil {
 		return err
 	}
@@ -111,13 +111,13 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 	if err := m.publish(ctx, rest); err != nil {
 		return err
 	}
-	if _, err := runbook.CallDisruptive(ctx, x, m.book.Short("delete "+member.Name), runbook.A.Groups.LeaveControlPlane,
-		temporalact.LeaveInput{Ref: m.book.Ref(), Machine: id, OutOfEtcd: true}); err != nil {
+	if _, err := runbook.CallDisruptive(ctx, x, m.Book.Short("delete "+member.Name), runbook.A.Groups.LeaveControlPlane,
+		temporalact.LeaveInput{Ref: m.Book.Ref(), Machine: id, OutOfEtcd: true}); err != nil {
 		return err
 	}
-	if err := runbook.Do(ctx, &m.book.Caller, m.book.Waiting("wait until "+member.Name+" is deleted", m.book.Timing().Delete),
+	if err := runbook.Do(ctx, &m.Book.Caller, m.Book.Waiting("wait until "+member.Name+" is deleted", m.Book.Timing().Delete),
 		runbook.A.Groups.WaitReplaced,
-		temporalact.ReplaceInput{Ref: m.book.Ref(), Group: cluster.ControlPlaneGroup, Machine: id}); err != nil {
+		temporalact.ReplaceInput{Ref: m.Book.Ref(), Group: cluster.ControlPlaneGroup, Machine: id}); err != nil {
 		return err
 	}
 	if !serves && member.CloudID != "" {
@@ -126,9 +126,9 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 			return err
 		}
 	}
-	m.state.ChangedNodes.Note(api.NodeRemoved, id)
-	if former && !slices.Contains(m.state.Upgraded, id) {
-		m.state.Upgraded = append(m.state.Upgraded, id)
+	m.State.ChangedNodes.Note(api.NodeRemoved, id)
+	if former && !slices.Contains(m.State.Upgraded, id) {
+		m.State.Upgraded = append(m.State.Upgraded, id)
 	}
 	return rest.DeleteNodeObject(ctx, runbook.AddressOf(member))
 }
@@ -136,8 +136,8 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 // relieve drains a control plane and hands over its leadership, once etcd and the API servers of the others can do
 // without it.
 func (m *membership) relieve(ctx workflow.Context, x *runbook.Disruption, member api.MemberStatus) error {
-	gate := etcdact.EtcdGateInput{Ref: m.book.Ref(), Nodes: m.members().Targets(), Leaving: member.Name, Permanently: true}
-	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("etcd gate", m.book.Timing().Bootstrap),
+	gate := etcdact.EtcdGateInput{Ref: m.Book.Ref(), Nodes: m.members().Targets(), Leaving: member.Name, Permanently: true}
+	if _, err := runbook.Call(ctx, &m.Book.Caller, m.Book.Waiting("etcd gate", m.Book.Timing().Bootstrap),
 		runbook.A.Etcd.WaitEtcdGate, gate); err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (m *membership) relieve(ctx workflow.Context, x *runbook.Disruption, member
 	if !member.Ready() {
 		return nil // it may not answer
 	}
-	return runbook.Do(ctx, &m.book.Caller, m.book.Waiting("move etcd leadership", m.book.Timing().Bootstrap), runbook.A.Etcd.ForfeitLeadership, gate)
+	return runbook.Do(ctx, &m.Book.Caller, m.Book.Waiting("move etcd leadership", m.Book.Timing().Bootstrap), runbook.A.Etcd.ForfeitLeadership, gate)
 }
 
 // publish makes the endpoint forward to these control planes, and records them.
@@ -167,7 +167,7 @@ func (m *membership) publish(ctx workflow.Context, these runbook.ControlPlanes) 
 	}
 	rec, err := these.Record(ctx)
 	if err == nil {
-		m.cluster.Resolved.Record = rec
+		m.Cluster.Resolved.Record = rec
 	}
 	return err
 }
@@ -175,8 +175,8 @@ func (m *membership) publish(ctx workflow.Context, these runbook.ControlPlanes) 
 // awaitLoadBalancer waits until people have changed their own load balancer. New control planes serve by then, and
 // those that will leave still do.
 func (m *membership) awaitLoadBalancer(ctx workflow.Context, to []plan.ControlPlane) error {
-	host := m.book.Spec.Endpoint.Address
-	if host == "" || m.book.Spec.Endpoint.VIP != "" {
+	host := m.Book.Spec.Endpoint.Address
+	if host == "" || m.Book.Spec.Endpoint.VIP != "" {
 		return nil
 	}
 	var ids, all, added, removed []string
@@ -200,11 +200,11 @@ func (m *membership) awaitLoadBalancer(ctx workflow.Context, to []plan.ControlPl
 	if len(removed) > 0 {
 		what += "; remove " + strings.Join(removed, ", ")
 	}
-	seen := m.book.Resumed
-	m.book.Blocked = fmt.Sprintf("%s — then %s, or cancel", what, remedy.SendSignal(api.SignalResume))
+	seen := m.Book.Resumed
+	m.Book.Blocked = fmt.Sprintf("%s — then %s, or cancel", what, remedy.SendSignal(api.SignalResume))
 	m.control.Page(ctx)
-	err := workflow.Await(ctx, func() bool { return m.book.Resumed > seen })
-	if m.book.Blocked = ""; err == nil {
+	err := workflow.Await(ctx, func() bool { return m.Book.Resumed > seen })
+	if m.Book.Blocked = ""; err == nil {
 		m.forwards = ids
 	}
 	m.control.Page(ctx)
@@ -215,7 +215,7 @@ func (m *membership) awaitLoadBalancer(ctx workflow.Context, to []plan.ControlPl
 // the record has more or fewer than its number, an earlier run was stopped, and it is not known.
 func (m *membership) forwardsBefore() []string {
 	out := []string{}
-	if had := m.cluster.Resolved.Record.ControlPlanes; len(had) == m.book.Spec.ControlPlane.Replicas {
+	if had := m.Cluster.Resolved.Record.ControlPlanes; len(had) == m.Book.Spec.ControlPlane.Replicas {
 		for _, n := range had {
 			out = append(out, n.MachineID)
 		}

@@ -18,19 +18,19 @@ import (
 // recordAhead records the versions that control planes have got without the record knowing it, by hand or from an older
 // release, before another control plane is created.
 func (m *membership) recordAhead(ctx workflow.Context) error {
-	rec := m.cluster.Resolved.Record
+	rec := m.Cluster.Resolved.Record
 	known := upgradeplan.VersionsAhead(rec, cluster.Components{})
 	rec.VersionsAhead = known
-	for _, n := range m.cluster.Observed {
+	for _, n := range m.Cluster.Observed {
 		rec.VersionsAhead = upgradeplan.VersionsAhead(rec, n.Components())
 	}
 	if rec.VersionsAhead == known {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("record the versions of control planes"), runbook.A.Records.UpdateRecord,
-		activities.RecordChange{Ref: m.book.Ref(), VersionsAhead: rec.VersionsAhead})
+	_, err := runbook.Call(ctx, &m.Book.Caller, m.Book.Short("record the versions of control planes"), runbook.A.Records.UpdateRecord,
+		activities.RecordChange{Ref: m.Book.Ref(), VersionsAhead: rec.VersionsAhead})
 	if err == nil {
-		m.cluster.Resolved.Record.VersionsAhead = rec.VersionsAhead
+		m.Cluster.Resolved.Record.VersionsAhead = rec.VersionsAhead
 	}
 	return err
 }
@@ -38,11 +38,11 @@ func (m *membership) recordAhead(ctx workflow.Context) error {
 // talosToRecord returns the Talos that the record needs before a control plane is made of it: the wanted one if the recorded one is
 // given up, or a newer one that a control plane runs. It is empty if the recorded one will do.
 func (m *membership) talosToRecord() string {
-	recorded, out := m.cluster.Resolved.Record.Pinned.TalosVersion, ""
-	if wanted := m.cluster.Resolved.Pinned.TalosVersion; plan.Newer(recorded, wanted) {
+	recorded, out := m.Cluster.Resolved.Record.Pinned.TalosVersion, ""
+	if wanted := m.Cluster.Resolved.Pinned.TalosVersion; plan.Newer(recorded, wanted) {
 		return wanted
 	}
-	for _, n := range m.cluster.Observed {
+	for _, n := range m.Cluster.Observed {
 		if n.Role == cluster.RoleControlPlane && plan.Newer(n.Talos, cmp.Or(out, recorded)) {
 			out = n.Talos
 		}
@@ -62,8 +62,8 @@ func (m *membership) talosRefusals() []plan.Refusal {
 	if talos == "" || !m.hasFile {
 		return nil
 	}
-	all, want := m.controlPlaneStates(), m.cluster.Resolved.Spec.ControlPlane.Replicas
-	adds := len(all) < want || m.book.Spec.ControlPlane.Replicas < want ||
+	all, want := m.controlPlaneStates(), m.Cluster.Resolved.Spec.ControlPlane.Replicas
+	adds := len(all) < want || m.Book.Spec.ControlPlane.Replicas < want ||
 		slices.ContainsFunc(all, func(c plan.ControlPlane) bool { return c.Former })
 	if !adds {
 		return nil
@@ -71,6 +71,6 @@ func (m *membership) talosRefusals() []plan.Refusal {
 	return []plan.Refusal{{
 		Field: "controlPlane",
 		Reason: fmt.Sprintf("new control planes would get the recorded Talos %s instead of %s; first run: %s",
-			m.cluster.Resolved.Record.Pinned.TalosVersion, talos, remedy.RecordVersion(m.book.Ref().Name, "talos", talos)),
+			m.Cluster.Resolved.Record.Pinned.TalosVersion, talos, remedy.RecordVersion(m.Book.Ref().Name, "talos", talos)),
 	}}
 }

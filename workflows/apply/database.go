@@ -40,28 +40,22 @@ var errLost = errors.New("control planes have lost their database")
 // database gives control planes the wanted URL, CA and image of kine. It needs no Kubernetes API, which a former URL takes down. It never sets
 // UpgradeState.Begun, so its failure ends the run: the fix may be another value of a reference, for which no file supersedes a blocked run.
 type database struct {
-	book         *runbook.Runbook
-	cluster      *upgrade.Cluster
-	planProgress *upgrade.PlanProgress
-	state        *api.UpgradeState
-	strategy     *upgradeplan.UpgradeStrategy
-	control      *upgrade.Control
-	planner      *planner
-	outcome      *outcome
+	*scope
+	planner *planner
 
 	// found is the last comparison.
 	found datastore.Comparison
 }
 
-func (d *database) isUsed(workflow.Context) bool { return d.cluster.Resolved.Spec.HasDatabase() }
+func (d *database) isUsed(workflow.Context) bool { return d.Cluster.Resolved.Spec.HasDatabase() }
 
 func (d *database) input() datastore.DatabaseInput {
-	return datastore.DatabaseInput{Ref: d.book.Ref(), Kine: d.cluster.Resolved.Spec.Kine}
+	return datastore.DatabaseInput{Ref: d.Book.Ref(), Kine: d.Cluster.Resolved.Spec.Kine}
 }
 
 // connect checks the database, and changes the record and the control planes if they differ.
 func (d *database) connect(ctx workflow.Context) error {
-	return d.book.Step(ctx, stepDatabase, func(ctx workflow.Context) error {
+	return d.Book.Step(ctx, stepDatabase, func(ctx workflow.Context) error {
 		for {
 			if err := d.change(ctx); !errors.Is(err, errLost) {
 				return err
@@ -71,12 +65,12 @@ func (d *database) connect(ctx workflow.Context) error {
 }
 
 func (d *database) change(ctx workflow.Context) (err error) {
-	d.found, err = runbook.Call(ctx, &d.book.Caller, d.book.Waiting("check the database", databaseWithin), runbook.A.Datastore.CompareDatabase,
+	d.found, err = runbook.Call(ctx, &d.Book.Caller, d.Book.Waiting("check the database", databaseWithin), runbook.A.Datastore.CompareDatabase,
 		datastore.CompareDatabaseInput{DatabaseInput: d.input()})
-	if w := d.found.Warning; w != nil && !slices.Contains(d.outcome.warnings, *w) {
-		d.outcome.warnings = append(d.outcome.warnings, *w)
+	if w := d.found.Warning; w != nil && !slices.Contains(d.Warnings, *w) {
+		d.Warnings = append(d.Warnings, *w)
 	}
-	if err != nil || d.planner.planOnly {
+	if err != nil || d.PlanOnly {
 		d.plan()
 		return err
 	}
@@ -107,11 +101,11 @@ func (d *database) change(ctx workflow.Context) (err error) {
 
 // problem returns why the cluster does not get the wanted settings; nil if it does.
 func (d *database) problem() *plan.Refusal {
-	if rec := d.cluster.Resolved.Record; d.found.Problem == nil && rec.RestoresReplica() {
+	if rec := d.Cluster.Resolved.Record; d.found.Problem == nil && rec.RestoresReplica() {
 		return &plan.Refusal{Field: "spec.datastore", Reason: string(plan.FinishRestore(rec))}
 	}
 	nodes := d.found.Nodes
-	if d.found.Problem == nil && len(nodes) == 1 && nodes[0].Differs && !nodes[0].IsDown() && !d.strategy.SingleControlPlane {
+	if d.found.Problem == nil && len(nodes) == 1 && nodes[0].Differs && !nodes[0].IsDown() && !d.Strategy.SingleControlPlane {
 		return &plan.Refusal{
 			Field:  "strategy.singleControlPlane",
 			Reason: "the cluster has one control plane, so the Kubernetes API will be down while kine restarts; allow this with --single-control-plane",
@@ -134,18 +128,18 @@ func (d *database) refuse() error {
 
 // record records the settings, and resolves the rest of the change for that record.
 func (d *database) record(ctx workflow.Context) (err error) {
-	opts := d.book.Waiting("record the database", databaseWithin)
+	opts := d.Book.Waiting("record the database", databaseWithin)
 	opts.RetryPolicy.NonRetryableErrorTypes, opts.WaitForCancellation = []string{string(fault.Conflict)}, true
-	if d.found, err = runbook.Call(ctx, &d.book.Caller, opts, runbook.A.Datastore.RecordDatabase, d.input()); err != nil {
+	if d.found, err = runbook.Call(ctx, &d.Book.Caller, opts, runbook.A.Datastore.RecordDatabase, d.input()); err != nil {
 		return err
 	}
 	if d.found.Problem != nil {
 		return d.refuse()
 	}
-	d.state.KineRecorded = true
+	d.State.KineRecorded = true
 	for _, n := range d.found.Nodes {
 		if n.Problem != "" {
-			d.book.Note(ctx, "%s keeps its previous settings of kine (%s); when it answers again, run: %s", n.Node.Name, n.Problem, driftplan.RemedyApply)
+			d.Book.Note(ctx, "%s keeps its previous settings of kine (%s); when it answers again, run: %s", n.Node.Name, n.Problem, driftplan.RemedyApply)
 		}
 	}
 	return d.planner.resolve(ctx)
@@ -153,25 +147,25 @@ func (d *database) record(ctx workflow.Context) (err error) {
 
 // take does one step. Only one that proves its control plane can fail.
 func (d *database) take(ctx workflow.Context, s upgradeplan.KineStep) error {
-	in := datastore.KineInput{Ref: d.book.Ref(), Node: s.Node}
+	in := datastore.KineInput{Ref: d.Book.Ref(), Node: s.Node}
 	var err error
 	if s.Reason != "" {
 		x := d.disruption(s)
 		if err := d.awaitAdmission(ctx, x); err != nil {
 			return err
 		}
-		d.book.SetDetail(ctx, stepDatabase, "restart kine on %s", s.Node.Name)
-		opts := d.book.Short("restart kine on " + s.Node.Name)
+		d.Book.SetDetail(ctx, stepDatabase, "restart kine on %s", s.Node.Name)
+		opts := d.Book.Short("restart kine on " + s.Node.Name)
 		opts.RetryPolicy.MaximumAttempts = kineAttempts
 		if err = runbook.DoDisruptive(ctx, x, opts, runbook.A.Datastore.RestartKine, in); err == nil {
-			d.state.Reconnected = union(d.state.Reconnected, []string{s.Node.Name})
+			d.State.Reconnected = union(d.State.Reconnected, []string{s.Node.Name})
 		}
 	}
 	if err == nil {
 		err = d.awaitServing(ctx, in, s.Proves)
 	}
 	if err != nil && !s.Proves {
-		d.book.Note(ctx, "%s does not serve yet: %s", s.Node.Name, runbook.MessageOf(err))
+		d.Book.Note(ctx, "%s does not serve yet: %s", s.Node.Name, runbook.MessageOf(err))
 		return ctx.Err()
 	}
 	return err
@@ -180,8 +174,8 @@ func (d *database) take(ctx workflow.Context, s upgradeplan.KineStep) error {
 // awaitServing waits until a control plane serves. If it insists, the run counts as blocked after a while, so that another file supersedes it.
 func (d *database) awaitServing(ctx workflow.Context, in datastore.KineInput, insists bool) error {
 	wait := func(limit time.Duration) error {
-		stable := upgrade.StableTime(*d.strategy)
-		return runbook.Do(ctx, &d.book.Caller, d.book.Waiting("wait for kine on "+in.Node.Name, limit+runbook.ForStable(stable)), runbook.A.Datastore.WaitKine,
+		stable := upgrade.StableTime(*d.Strategy)
+		return runbook.Do(ctx, &d.Book.Caller, d.Book.Waiting("wait for kine on "+in.Node.Name, limit+runbook.ForStable(stable)), runbook.A.Datastore.WaitKine,
 			datastore.WaitKineInput{KineInput: in, Stable: stable})
 	}
 	patience := kinePatience
@@ -192,7 +186,7 @@ func (d *database) awaitServing(ctx workflow.Context, in datastore.KineInput, in
 	if err == nil || !insists || ctx.Err() != nil {
 		return err
 	}
-	err = d.book.BlockedWhile(ctx, runbook.MessageOf(err), func() error { return wait(d.book.Timing().Joined) })
+	err = d.Book.BlockedWhile(ctx, runbook.MessageOf(err), func() error { return wait(d.Book.Timing().Joined) })
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -203,8 +197,8 @@ func (d *database) awaitServing(ctx workflow.Context, in datastore.KineInput, in
 func (d *database) disruption(s upgradeplan.KineStep) *runbook.Disruption {
 	switch {
 	case s.Reason == plan.ForOutage:
-		return d.book.Disruption(plan.ForOutage)
-	case d.strategy.Approve == upgradeplan.ApproveNode:
+		return d.Book.Disruption(plan.ForOutage)
+	case d.Strategy.Approve == upgradeplan.ApproveNode:
 		return d.control.Disruption("kine on "+s.Node.Name, "new settings of kine on "+s.Node.Name)
 	}
 	return d.control.Disruption("kine", "new settings of kine")
@@ -217,9 +211,9 @@ func (d *database) awaitAdmission(ctx workflow.Context, x *runbook.Disruption) e
 	lost := false
 	workflow.GoNamed(waiting, "watch the database", func(ctx workflow.Context) {
 		for !lost && runbook.Sleep(ctx, datastore.LossEvery, "watch the database") == nil {
-			opts := d.book.Waiting("watch the database", 24*time.Hour)
+			opts := d.Book.Waiting("watch the database", 24*time.Hour)
 			opts.HeartbeatTimeout = 2 * datastore.LossEvery
-			lost = runbook.Do(ctx, &d.book.Caller, opts, runbook.A.Datastore.WaitDatabaseLost, d.input()) == nil
+			lost = runbook.Do(ctx, &d.Book.Caller, opts, runbook.A.Datastore.WaitDatabaseLost, d.input()) == nil
 		}
 		stop()
 	})
@@ -233,8 +227,8 @@ func (d *database) awaitAdmission(ctx workflow.Context, x *runbook.Disruption) e
 // plan adds the comparison to the result of a run that changes nothing.
 func (d *database) plan() {
 	for _, c := range d.found.Changes {
-		if !slices.Contains(d.state.Changes, c) {
-			d.state.Changes = append(d.state.Changes, c)
+		if !slices.Contains(d.State.Changes, c) {
+			d.State.Changes = append(d.State.Changes, c)
 		}
 	}
 }
@@ -244,18 +238,18 @@ func (d *database) endsPlan(workflow.Context) bool {
 	unfinished := func(n upgradeplan.KineNode) bool {
 		return n.IsDown() || n.Problem == "" && n.Differs != (len(d.found.Changes) > 0)
 	}
-	return d.planner.planOnly && (d.problem() != nil || slices.ContainsFunc(d.found.Nodes, unfinished))
+	return d.PlanOnly && (d.problem() != nil || slices.ContainsFunc(d.found.Nodes, unfinished))
 }
 
 // endPlan makes the control planes that get new settings the only stage of the plan.
 func (d *database) endPlan(workflow.Context) error {
-	d.state.From = activities.VersionsOf(d.cluster.Resolved.Record.Pinned)
-	d.planProgress.Plan.Changes = d.state.Changes
+	d.State.From = activities.VersionsOf(d.Cluster.Resolved.Record.Pinned)
+	d.PlanProgress.Plan.Changes = d.State.Changes
 	if p := d.problem(); p != nil {
-		d.planProgress.Plan.Refusals = []plan.Refusal{*p}
+		d.PlanProgress.Plan.Refusals = []plan.Refusal{*p}
 		return nil
 	}
-	stage := upgradeplan.StagePlan{Stage: upgradeplan.Stage{Kind: upgradeplan.StageConfig, From: d.state.From, To: d.state.From}}
+	stage := upgradeplan.StagePlan{Stage: upgradeplan.Stage{Kind: upgradeplan.StageConfig, From: d.State.From, To: d.State.From}}
 	for _, s := range upgradeplan.KineSteps(d.found.Nodes) {
 		if s.Reason != "" {
 			stage.Nodes = append(stage.Nodes, upgradeplan.RolloutNode{
@@ -264,9 +258,9 @@ func (d *database) endPlan(workflow.Context) error {
 		}
 	}
 	if len(stage.Nodes) > 0 {
-		d.planProgress.Plan.Stages = []upgradeplan.StagePlan{stage}
+		d.PlanProgress.Plan.Stages = []upgradeplan.StagePlan{stage}
 	}
-	d.outcome.warnings = append(d.outcome.warnings, plan.Refusal{
+	d.Warnings = append(d.Warnings, plan.Refusal{
 		Field: "spec.kine", Reason: "control planes get its settings first; all other changes are planned and checked after that",
 	})
 	return nil

@@ -15,7 +15,7 @@ import (
 
 // awaitsRestore reports whether only a restore can bring the cluster back. A plan and drift correction only report that.
 func (d *database) awaitsRestore(workflow.Context) bool {
-	return d.cluster.Resolved.Record.RestoresReplica() && !d.planner.planOnly && !d.planner.driftOnly
+	return d.Cluster.Resolved.Record.RestoresReplica() && !d.PlanOnly && !d.planner.driftOnly
 }
 
 // recordForRestore records what may keep that restore from finishing, such as a wrong image, a harmful patch or a sold-out flavor, and ends the change.
@@ -23,11 +23,10 @@ func (d *database) recordForRestore(ctx workflow.Context) error {
 	if err := d.record(ctx); err != nil {
 		return err
 	}
-	machines := machineSettings{book: d.book, cluster: d.cluster}
-	spec, _ := machines.wanted()
-	patches := takePatches(&spec, d.cluster.Resolved)
-	if !api.Equal(spec, d.book.Spec) {
-		stage, err := machines.pin(ctx, spec)
+	spec, _ := d.wantedMachines()
+	patches := takePatches(&spec, d.Cluster.Resolved)
+	if !api.Equal(spec, d.Book.Spec) {
+		stage, err := d.pinMachines(ctx, spec)
 		if err == nil {
 			err = d.planner.stages.Commit(ctx, &stage)
 		}
@@ -37,7 +36,7 @@ func (d *database) recordForRestore(ctx workflow.Context) error {
 	}
 	return runbook.FailFor(fault.Unsafe, fault.Unhealthy, "only spec.kine and the settings for a new control plane were recorded, %s. "+
 		"If the restore has made one that has failed, the next one replaces it. The rest waits, because %s",
-		patches, plan.FinishRestore(d.cluster.Resolved.Record))
+		patches, plan.FinishRestore(d.Cluster.Resolved.Record))
 }
 
 // takePatches gives a spec those of the wanted patches that need neither an upgrade nor a trial on a worker node, and says which.

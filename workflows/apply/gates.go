@@ -5,7 +5,6 @@ import (
 
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
-	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
 )
@@ -13,13 +12,9 @@ import (
 const stepGates = "health gates"
 
 // gates waits for the health gates of the strategy, where no node does.
-type gates struct {
-	book     *runbook.Runbook
-	state    *api.UpgradeState
-	strategy *upgradeplan.UpgradeStrategy
-}
+type gates struct{ *scope }
 
-func (g *gates) held() []upgradeplan.Gate { return upgrade.HeldGates(g.strategy.Gates, g.state) }
+func (g *gates) held() []upgradeplan.Gate { return upgrade.HeldGates(g.Strategy.Gates, g.State) }
 
 // afterRollout follows a rollout: kube-proxy is available as soon as it runs, whether Services work or not.
 func (g *gates) afterRollout(ctx workflow.Context) error {
@@ -31,11 +26,11 @@ func (g *gates) afterRollout(ctx workflow.Context) error {
 
 // needFix reports whether some gates did not hold at the start of a corrective change. Any part of it may be what they need: the last node,
 // a later stage, kube-proxy or a manifest.
-func (g *gates) needFix(workflow.Context) bool { return len(g.held()) < len(g.strategy.Gates) }
+func (g *gates) needFix(workflow.Context) bool { return len(g.held()) < len(g.Strategy.Gates) }
 
-func (g *gates) awaitAll(ctx workflow.Context) error { return g.wait(ctx, g.strategy.Gates) }
+func (g *gates) awaitAll(ctx workflow.Context) error { return g.wait(ctx, g.Strategy.Gates) }
 
 func (g *gates) wait(ctx workflow.Context, which []upgradeplan.Gate) error {
-	in := kubeact.GatesInput{Ref: g.book.Ref(), Gates: which, Stable: upgrade.StableTime(*g.strategy)}
-	return runbook.Do(ctx, &g.book.Caller, g.book.Waiting(stepGates, g.book.Timing().Joined+runbook.ForStable(in.Stable)), runbook.A.Kube.WaitGates, in)
+	in := kubeact.GatesInput{Ref: g.Book.Ref(), Gates: which, Stable: upgrade.StableTime(*g.Strategy)}
+	return runbook.Do(ctx, &g.Book.Caller, g.Book.Waiting(stepGates, g.Book.Timing().Joined+runbook.ForStable(in.Stable)), runbook.A.Kube.WaitGates, in)
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // Steps of an upgrade that changes more than nodes.
@@ -28,52 +27,48 @@ const (
 
 // settings records the wanted spec, and creates and removes node groups.
 type settings struct {
-	book    *runbook.Runbook
-	cluster *upgrade.Cluster
-	state   *api.UpgradeState
-	control *upgrade.Control
-	stages  *upgrade.Stages
+	*scope
 	network *network
 	drains  *drains
 }
 
 // differ reports whether the record lacks the wanted spec, or groups or administrators have to change.
 func (s *settings) differ(workflow.Context) bool {
-	return s.cluster.Uncommitted() || s.pending()
+	return s.Cluster.Uncommitted() || s.pending()
 }
 
 // pending reports whether groups or administrators have to change once all nodes are up to date.
 func (s *settings) pending() bool {
-	return len(s.cluster.AddedGroups())+len(s.cluster.RemovedGroups())+len(s.state.JoiningGroups)+len(s.cluster.Resolved.Record.Former.Admins) > 0
+	return len(s.Cluster.AddedGroups())+len(s.Cluster.RemovedGroups())+len(s.State.JoiningGroups)+len(s.Cluster.Resolved.Record.Former.Admins) > 0
 }
 
 // resolveAllGroups renders the final configs of all groups of a spec, which also validates the patches of new
 // ones.
 func (s *settings) resolveAllGroups(ctx workflow.Context, spec cluster.Spec) (wire.PinnedStage, error) {
-	return runbook.Call(ctx, &s.book.Caller, s.book.Short("render the configs of all groups"), runbook.A.Versions.FreezeLeg,
-		versionact.PinStageInput{Ref: s.book.Ref(), Spec: spec, To: activities.VersionsOf(s.cluster.Resolved.Pinned)})
+	return runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render the configs of all groups"), runbook.A.Versions.FreezeLeg,
+		versionact.PinStageInput{Ref: s.Book.Ref(), Spec: spec, To: activities.VersionsOf(s.Cluster.Resolved.Pinned)})
 }
 
 // createsFirst reports whether new groups have to be created before machines are replaced.
 func (s *settings) createsFirst(workflow.Context) bool {
-	return len(s.cluster.AddedGroups())+len(s.state.JoiningGroups) > 0
+	return len(s.Cluster.AddedGroups())+len(s.State.JoiningGroups) > 0
 }
 
 // createFirst creates new groups, and keeps those in the record that are removed later.
 func (s *settings) createFirst(ctx workflow.Context) error {
-	return s.createGroups(ctx, stepGroups, upgradeplan.WithRemovedGroups(s.book.Spec, s.cluster.Resolved.Spec))
+	return s.createGroups(ctx, stepGroups, upgradeplan.WithRemovedGroups(s.Book.Spec, s.Cluster.Resolved.Spec))
 }
 
 // createGroups records a spec, and creates the groups that are new in it.
 func (s *settings) createGroups(ctx workflow.Context, step string, spec cluster.Spec) error {
-	s.state.Begun = true
+	s.State.Begun = true
 	var have []cloud.Resource
-	if s.cluster.Uncommitted() || len(s.cluster.AddedGroups()) > 0 {
+	if s.Cluster.Uncommitted() || len(s.Cluster.AddedGroups()) > 0 {
 		want, err := s.resolveAllGroups(ctx, spec)
 		if err != nil {
 			return err
 		}
-		if len(s.cluster.AddedGroups()) > 0 {
+		if len(s.Cluster.AddedGroups()) > 0 {
 			if have, err = s.network.change(ctx, false); err != nil {
 				return err
 			}
@@ -97,10 +92,10 @@ func (s *settings) applySettings(ctx workflow.Context) error {
 	if err := s.awaitFirstRemoval(ctx); err != nil {
 		return err
 	}
-	if err := s.createGroups(ctx, stepSettings, s.cluster.Resolved.Spec); err != nil {
+	if err := s.createGroups(ctx, stepSettings, s.Cluster.Resolved.Spec); err != nil {
 		return err
 	}
-	for _, name := range s.cluster.RemovedGroups() {
+	for _, name := range s.Cluster.RemovedGroups() {
 		if err := s.removeGroup(ctx, name); err != nil {
 			return runbook.Failed("remove group "+name, err)
 		}
@@ -114,12 +109,12 @@ func (s *settings) applySettings(ctx workflow.Context) error {
 // awaitFirstRemoval waits for the turn of the first removed group while the record still has it, so that it is scaled and repaired
 // meanwhile. New groups and other settings wait for no window and no approval.
 func (s *settings) awaitFirstRemoval(ctx workflow.Context) error {
-	removed := s.cluster.RemovedGroups()
+	removed := s.Cluster.RemovedGroups()
 	if len(removed) == 0 {
 		return nil
 	}
 	if s.control.MayDelayNodes() {
-		if err := s.createGroups(ctx, stepSettings, upgradeplan.WithRemovedGroups(s.book.Spec, s.cluster.Resolved.Spec)); err != nil {
+		if err := s.createGroups(ctx, stepSettings, upgradeplan.WithRemovedGroups(s.Book.Spec, s.Cluster.Resolved.Spec)); err != nil {
 			return err
 		}
 	}
@@ -135,41 +130,41 @@ func (s *settings) commitOnly(ctx workflow.Context) error {
 	if s.pending() {
 		return s.applySettings(ctx)
 	}
-	s.state.Begun = true
-	return s.stages.CommitAndApply(ctx, &s.cluster.Final)
+	s.State.Begun = true
+	return s.stages.CommitAndApply(ctx, &s.Cluster.Final)
 }
 
 // startGroups starts the workflows of new groups and waits until their nodes are ready. Their
 // failed machines are tried again.
 func (s *settings) startGroups(ctx workflow.Context, step string, have []cloud.Resource) error {
-	for _, name := range s.state.JoiningGroups { // an earlier attempt has started them
-		*s.book.Group(name) = runbook.GroupView{} // only reports after the signal count
-		id := cluster.GroupID(s.book.Ref().Name, name)
-		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAttach, api.GroupMessage{Cluster: s.book.Ref()}).Get(ctx, nil)
+	for _, name := range s.State.JoiningGroups { // an earlier attempt has started them
+		*s.Book.Group(name) = runbook.GroupView{} // only reports after the signal count
+		id := cluster.GroupID(s.Book.Ref().Name, name)
+		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAttach, api.GroupMessage{Cluster: s.Book.Ref()}).Get(ctx, nil)
 		if err != nil {
 			return err
 		}
 	}
-	for _, g := range s.cluster.AddedGroups() {
-		id := cluster.GroupID(s.book.Ref().Name, g.Name)
-		if err := s.cluster.UpdateRecord(ctx, "record group "+g.Name, activities.RecordChange{GroupWorkflows: []string{id}}); err != nil {
+	for _, g := range s.Cluster.AddedGroups() {
+		id := cluster.GroupID(s.Book.Ref().Name, g.Name)
+		if err := s.Cluster.UpdateRecord(ctx, "record group "+g.Name, activities.RecordChange{GroupWorkflows: []string{id}}); err != nil {
 			return err
 		}
-		rec := s.cluster.Resolved.Record
-		s.state.JoiningGroups = append(s.state.JoiningGroups, g.Name)
-		inputs := runbook.GroupInputs{Ref: s.book.Ref(), Spec: rec.Spec, CloudContext: s.book.CloudContext, Pinned: rec.Pinned, Resources: have}
+		rec := s.Cluster.Resolved.Record
+		s.State.JoiningGroups = append(s.State.JoiningGroups, g.Name)
+		inputs := runbook.GroupInputs{Ref: s.Book.Ref(), Spec: rec.Spec, CloudContext: s.Book.CloudContext, Pinned: rec.Pinned, Resources: have}
 		if _, err := runbook.Launch(ctx, inputs.Worker(g)); err != nil {
 			return err
 		}
-		s.cluster.Ended = slices.DeleteFunc(s.cluster.Ended, func(name string) bool { return name == g.Name })
+		s.Cluster.Ended = slices.DeleteFunc(s.Cluster.Ended, func(name string) bool { return name == g.Name })
 	}
-	if len(s.state.JoiningGroups) == 0 {
+	if len(s.State.JoiningGroups) == 0 {
 		return nil
 	}
-	if err := s.book.WaitGroups(ctx, step, s.state.JoiningGroups, runbook.Ready); err != nil {
+	if err := s.Book.WaitGroups(ctx, step, s.State.JoiningGroups, runbook.Ready); err != nil {
 		return err
 	}
-	s.state.JoiningGroups = nil
+	s.State.JoiningGroups = nil
 	return nil
 }
 
@@ -180,9 +175,9 @@ const maxParallelDrains = 10
 // removeGroup drains the nodes of a group and deletes it. It pauses the group first, or the
 // autoscaler would add nodes to it for the evicted pods.
 func (s *settings) removeGroup(ctx workflow.Context, name string) error {
-	id := cluster.GroupID(s.book.Ref().Name, name)
+	id := cluster.GroupID(s.Book.Ref().Name, name)
 	err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalPause, api.ScaleRequest{
-		RequestID: workflow.GetInfo(ctx).OriginalRunID + "-remove-" + name, Cluster: s.book.Ref(), Reason: "the group is being removed",
+		RequestID: workflow.GetInfo(ctx).OriginalRunID + "-remove-" + name, Cluster: s.Book.Ref(), Reason: "the group is being removed",
 		Removal: true,
 	}).Get(ctx, nil)
 	if err != nil && !runbook.IsNotRunning(err) {
@@ -194,8 +189,8 @@ func (s *settings) removeGroup(ctx workflow.Context, name string) error {
 		if nodes, err = s.drainGroup(ctx, x, name); err != nil {
 			return err
 		}
-		s.book.CreatesPending = false
-		return s.book.EndGroup(ctx, x, name, "it was removed from the cluster's spec")
+		s.Book.CreatesPending = false
+		return s.Book.EndGroup(ctx, x, name, "it was removed from the cluster's spec")
 	}); err != nil {
 		return err
 	}
@@ -203,20 +198,20 @@ func (s *settings) removeGroup(ctx workflow.Context, name string) error {
 		return err
 	}
 	for _, n := range nodes {
-		if err := runbook.Do(ctx, &s.book.Caller, s.book.Short("delete the Node object "+n.Name), runbook.A.Kube.DeleteNode, n); err != nil {
+		if err := runbook.Do(ctx, &s.Book.Caller, s.Book.Short("delete the Node object "+n.Name), runbook.A.Kube.DeleteNode, n); err != nil {
 			return err
 		}
 	}
-	delete(s.book.Groups, name)
-	return s.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Groups: []string{name}})
+	delete(s.Book.Groups, name)
+	return s.Cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Groups: []string{name}})
 }
 
 // clearGroup deletes the remaining machines of a group that has ended. If its workflow did not run,
 // creates may still take effect.
 func (s *settings) clearGroup(ctx workflow.Context, x *runbook.Disruption, name string) error {
 	for range runbook.MaxCleanups {
-		ev := plan.CreateAttempt{Unanswered: s.book.CreatesPending, SentAt: workflow.Now(ctx)}
-		left, err := runbook.Find(ctx, &s.book.Caller, &ev, func(ctx workflow.Context, _ bool) (*[]cloud.Machine, error) {
+		ev := plan.CreateAttempt{Unanswered: s.Book.CreatesPending, SentAt: workflow.Now(ctx)}
+		left, err := runbook.Find(ctx, &s.Book.Caller, &ev, func(ctx workflow.Context, _ bool) (*[]cloud.Machine, error) {
 			out, err := s.machinesOf(ctx, name)
 			if err != nil || len(out) == 0 {
 				return nil, err
@@ -227,13 +222,13 @@ func (s *settings) clearGroup(ctx workflow.Context, x *runbook.Disruption, name 
 			return err
 		}
 		for _, m := range *left {
-			err := runbook.DoDisruptive(ctx, x, s.book.Waiting("delete "+m.Name, s.book.Timing().Delete), runbook.A.Cloud.DeleteMachine,
-				cloudact.DeleteMachineInput{Cloud: s.book.Spec.Cloud, Ref: m.Ref})
+			err := runbook.DoDisruptive(ctx, x, s.Book.Waiting("delete "+m.Name, s.Book.Timing().Delete), runbook.A.Cloud.DeleteMachine,
+				cloudact.DeleteMachineInput{Cloud: s.Book.Spec.Cloud, Ref: m.Ref})
 			if err != nil {
 				return err
 			}
 		}
-		if err := runbook.Sleep(ctx, s.book.Timing().Backoff, "list the remaining resources again"); err != nil {
+		if err := runbook.Sleep(ctx, s.Book.Timing().Backoff, "list the remaining resources again"); err != nil {
 			return err
 		}
 	}
@@ -241,8 +236,8 @@ func (s *settings) clearGroup(ctx workflow.Context, x *runbook.Disruption, name 
 }
 
 func (s *settings) machinesOf(ctx workflow.Context, group string) ([]cloud.Machine, error) {
-	return runbook.Call(ctx, &s.book.Caller, s.book.Short("find machines of "+group), runbook.A.Cloud.ListMachines,
-		cloudact.ListMachinesInput{Cloud: s.book.Spec.Cloud, Owner: cloud.Owner{Cluster: s.book.Ref(), Group: group}})
+	return runbook.Call(ctx, &s.Book.Caller, s.Book.Short("find machines of "+group), runbook.A.Cloud.ListMachines,
+		cloudact.ListMachinesInput{Cloud: s.Book.Spec.Cloud, Owner: cloud.Owner{Cluster: s.Book.Ref(), Group: group}})
 }
 
 // drainGroup drains the nodes of a group, and repeats this until no other has joined: a paused
@@ -274,7 +269,7 @@ func (s *settings) drainGroup(ctx workflow.Context, x *runbook.Disruption, group
 func (s *settings) cordon(ctx workflow.Context, x *runbook.Disruption, machines []cloud.Machine) ([]kubeact.DeleteNodeInput, error) {
 	var out []kubeact.DeleteNodeInput
 	for _, m := range machines {
-		n := kubeact.DeleteNodeInput{Ref: s.book.Ref(), Name: m.Name}
+		n := kubeact.DeleteNodeInput{Ref: s.Book.Ref(), Name: m.Name}
 		if m.ProviderID != "" {
 			n.Machines = []string{m.ProviderID}
 		}

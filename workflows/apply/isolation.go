@@ -8,9 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/internal/model/plan"
-	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // stepDaemonSets is also the key of its approval, so it never changes.
@@ -18,17 +16,13 @@ const stepDaemonSets = "restart DaemonSets"
 
 // isolation keeps pods from the cluster's keys. Older runs have specs without its fields, so it needs no version gate.
 type isolation struct {
-	book    *runbook.Runbook
-	cluster *upgrade.Cluster
-	state   *api.UpgradeState
-	control *upgrade.Control
-	addons  *releases
-	outcome *outcome
+	*scope
+	addons *releases
 }
 
 // changesMetadata reports whether this change has opened or closed the metadata service.
 func (i isolation) changesMetadata(workflow.Context) bool {
-	r := i.cluster.Resolved
+	r := i.Cluster.Resolved
 	changes := func(c plan.SettingChange) bool { return c.Field == "spec.network.podMetadata" }
 	return slices.ContainsFunc(r.Changes, changes) && r.Record.Spec.Network.PodMetadata == r.Spec.Network.PodMetadata
 }
@@ -36,7 +30,7 @@ func (i isolation) changesMetadata(workflow.Context) bool {
 // keepControllers gives controllers their role back before machines are replaced, since drains wait for volumes: those of presets move to
 // the host's network, and others need the cloud's consent, too.
 func (i isolation) keepControllers(ctx workflow.Context) error {
-	if !i.cluster.Resolved.Spec.Network.DeniesMetadata() {
+	if !i.Cluster.Resolved.Spec.Network.DeniesMetadata() {
 		_, err := i.isolate(ctx)
 		return err
 	}
@@ -45,7 +39,7 @@ func (i isolation) keepControllers(ctx workflow.Context) error {
 }
 
 func (i isolation) isRecorded(workflow.Context) bool {
-	return i.cluster.Resolved.Record.Spec.HasIsolation()
+	return i.Cluster.Resolved.Record.Spec.HasIsolation()
 }
 
 // hasNewObjects reports whether addons may have brought DaemonSets, which an older Kubernetes does not place itself.
@@ -59,7 +53,7 @@ func (i isolation) enforce(ctx workflow.Context) error {
 	if err != nil || misplaced == "" {
 		return err
 	}
-	return i.book.Step(ctx, stepDaemonSets, func(ctx workflow.Context) error {
+	return i.Book.Step(ctx, stepDaemonSets, func(ctx workflow.Context) error {
 		return i.place(ctx, i.control.Disruption(stepDaemonSets, stepDaemonSets+" "+misplaced), misplaced)
 	})
 }
@@ -70,34 +64,34 @@ func (i isolation) placeNewObjects(ctx workflow.Context) error {
 	if err != nil || misplaced == "" {
 		return err
 	}
-	return i.place(ctx, i.book.Continued(plan.ForChange), misplaced)
+	return i.place(ctx, i.Book.Continued(plan.ForChange), misplaced)
 }
 
 // isolate does all that restarts no pod, and names the DaemonSets that are left; empty if there are none.
 func (i isolation) isolate(ctx workflow.Context) (misplaced string, _ error) {
 	const what = "isolate pods"
-	out, err := runbook.Call(ctx, &i.book.Caller, i.book.Refusable(what, i.book.Timing().Joined), runbook.A.Manifests.IsolatePods,
-		manifestact.IsolatePodsInput{Ref: i.book.Ref()})
+	out, err := runbook.Call(ctx, &i.Book.Caller, i.Book.Refusable(what, i.Book.Timing().Joined), runbook.A.Manifests.IsolatePods,
+		manifestact.IsolatePodsInput{Ref: i.Book.Ref()})
 	i.warn(out.Refused)
 	return strings.Join(out.Misplaced, ", "), runbook.Failed(what, err)
 }
 
 func (i isolation) place(ctx workflow.Context, x *runbook.Disruption, misplaced string) error {
-	out, err := runbook.CallDisruptive(ctx, x, i.book.Refusable(stepDaemonSets, i.book.Timing().Joined), runbook.A.Manifests.PlaceDaemonSets,
-		manifestact.IsolatePodsInput{Ref: i.book.Ref()})
+	out, err := runbook.CallDisruptive(ctx, x, i.Book.Refusable(stepDaemonSets, i.Book.Timing().Joined), runbook.A.Manifests.PlaceDaemonSets,
+		manifestact.IsolatePodsInput{Ref: i.Book.Ref()})
 	if err != nil {
 		return err
 	}
 	i.warn(out.Refused)
-	i.state.Begun = true
+	i.State.Begun = true
 	i.outcome.others = append(i.outcome.others, "DaemonSets got another node affinity: "+misplaced)
 	return nil
 }
 
 func (i isolation) warn(refused []string) {
 	for _, why := range refused {
-		if w := (plan.Refusal{Field: "spec.controlPlane.namespaces", Reason: why}); !slices.Contains(i.outcome.warnings, w) {
-			i.outcome.warnings = append(i.outcome.warnings, w)
+		if w := (plan.Refusal{Field: "spec.controlPlane.namespaces", Reason: why}); !slices.Contains(i.Warnings, w) {
+			i.Warnings = append(i.Warnings, w)
 		}
 	}
 }

@@ -70,19 +70,19 @@ func (p *access) regainFirst(ctx workflow.Context) error {
 
 // isInDoubt reports whether an upgrade or a plan has other administrators, and has not begun.
 func (p *access) isInDoubt(ctx workflow.Context) bool {
-	r := p.cluster.Resolved
-	return p.app == nil && !p.state.Begun && !activities.SameAdmins(r.Record.Spec, r.Spec) && runbook.Since(ctx, runbook.Release3)
+	r := p.Cluster.Resolved
+	return p.app == nil && !p.State.Begun && !activities.SameAdmins(r.Record.Spec, r.Spec) && runbook.Since(ctx, runbook.Release3)
 }
 
 // regainResolved is regain for an upgrade. A plan only notes whether it is needed.
 func (p *access) regainResolved(ctx workflow.Context) error {
-	was, admins := p.cluster.Resolved.Record, p.cluster.Resolved.Spec.Network.Admins()
-	if p.planOnly {
-		found, err := runbook.Administrators{Book: p.book, New: admins}.Check(ctx)
+	was, admins := p.Cluster.Resolved.Record, p.Cluster.Resolved.Spec.Network.Admins()
+	if p.PlanOnly {
+		found, err := runbook.Administrators{Book: p.Book, New: admins}.Check(ctx)
 		p.closed = found.Closed
 		return err
 	}
-	if rec, err := p.regain(ctx, p.book, was, admins); err != nil || rec.SpecDigest == was.SpecDigest {
+	if rec, err := p.regain(ctx, p.Book, was, admins); err != nil || rec.SpecDigest == was.SpecDigest {
 		return err
 	}
 	return p.resolve(ctx)
@@ -92,8 +92,8 @@ func (p *access) endsPlan(workflow.Context) bool { return p.closed }
 
 // endPlan makes a plan without the state of the nodes.
 func (p *access) endPlan(workflow.Context) error {
-	p.state.From, p.planProgress.Plan.Changes = activities.VersionsOf(p.cluster.Resolved.Record.Pinned), p.state.Changes
-	p.outcome.warnings = append(p.outcome.warnings, plan.Refusal{
+	p.State.From, p.PlanProgress.Plan.Changes = activities.VersionsOf(p.Cluster.Resolved.Record.Pinned), p.State.Changes
+	p.Warnings = append(p.Warnings, plan.Refusal{
 		Field:  "spec.network.adminCIDRs",
 		Reason: "nodes do not answer the worker, so they get the new ranges first; all other changes are planned and checked after that",
 	})
@@ -102,19 +102,19 @@ func (p *access) endPlan(workflow.Context) error {
 
 // seesSilence reports whether a node has not answered before the first change; on a pool, where dead machines stay, whether none has.
 func (p *access) seesSilence(ctx workflow.Context) bool {
-	silent := slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n upgradeplan.UpgradeNode) bool { return n.Problem == "" })
-	enough := len(silent) == len(p.cluster.Observed) || len(silent) > 0 && !p.planOnly && !p.book.Spec.Cloud.HasPool()
-	return !p.state.Begun && enough && runbook.Since(ctx, runbook.Release3)
+	silent := slices.DeleteFunc(slices.Clone(p.Cluster.Observed), func(n upgradeplan.UpgradeNode) bool { return n.Problem == "" })
+	enough := len(silent) == len(p.Cluster.Observed) || len(silent) > 0 && !p.PlanOnly && !p.Book.Spec.Cloud.HasPool()
+	return !p.State.Begun && enough && runbook.Since(ctx, runbook.Release3)
 }
 
 // judgeSilence says once of a lock-out what the plan would say of each node. It gives the recorded administrators to nodes that answer only
 // through a control plane: they were off when the others got them.
 func (p *access) judgeSilence(ctx workflow.Context) error {
-	a := runbook.Administrators{Book: p.book, New: p.book.Spec.Network.Admins()}
+	a := runbook.Administrators{Book: p.Book, New: p.Book.Spec.Network.Admins()}
 	switch found, _ := a.Check(ctx); { // without an answer the plan names the nodes
 	case found.LockedOut:
-		return runbook.LockedOut(p.cluster.Resolved.Record)
-	case !found.Relayed || p.planOnly:
+		return runbook.LockedOut(p.Cluster.Resolved.Record)
+	case !found.Relayed || p.PlanOnly:
 		return ctx.Err()
 	}
 	if _, err := a.AdmitOnNodes(ctx); err != nil {

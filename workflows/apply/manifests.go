@@ -15,9 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
-	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 const (
@@ -28,12 +26,9 @@ const (
 
 // manifests compares and applies the Kubernetes objects of an upgrade.
 type manifests struct {
-	book    *runbook.Runbook
-	cluster *upgrade.Cluster
-	state   *api.UpgradeState
-	outcome *outcome
-	addons  *releases
-	gates   *gates
+	*scope
+	addons *releases
+	gates  *gates
 	// mayPrune confirms that the objects of former manifests are deleted.
 	mayPrune bool
 
@@ -58,33 +53,33 @@ const compareWithin = 3 * time.Minute
 // compare determines which objects the manifests of the upgrade would change. A failure is only a
 // warning; the pre-flight decides whether the upgrade may start.
 func (m *manifests) compare(ctx workflow.Context) error {
-	if m.state.Begun {
+	if m.State.Begun {
 		return nil
 	}
-	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("compare manifests with the cluster", compareWithin),
+	out, err := runbook.Call(ctx, &m.Book.Caller, m.Book.Waiting("compare manifests with the cluster", compareWithin),
 		runbook.A.Preflight.DiffUpgradeManifests, preflight.DiffUpgradeManifestsInput{
-			Ref: m.book.Ref(), Stage: m.cluster.Final, Before: m.book.Spec.Manifests,
-			Nodes: m.cluster.ControlPlanes(), ConfigChanged: m.cluster.Resolved.ConfigChanged,
+			Ref: m.Book.Ref(), Stage: m.Cluster.Final, Before: m.Book.Spec.Manifests,
+			Nodes: m.Cluster.ControlPlanes(), ConfigChanged: m.Cluster.Resolved.ConfigChanged,
 		})
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		m.outcome.warnings = append(m.outcome.warnings,
+		m.Warnings = append(m.Warnings,
 			plan.Refusal{Field: "manifests", Reason: "their changes cannot be determined: " + runbook.MessageOf(err)})
 		return nil
 	}
 	m.diff = &out
-	m.book.SetDetail(ctx, stepCompare, "%s to change", phrase.Count(len(out.Changes)+len(out.Bootstrap), "object"))
+	m.Book.SetDetail(ctx, stepCompare, "%s to change", phrase.Count(len(out.Changes)+len(out.Bootstrap), "object"))
 	return nil
 }
 
 // apply sets the Secrets and applies the manifests of the record that are not the same in the spec before. It
 // begins with the addons that are due, and deletes nothing.
 func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
-	if changed := plan.ChangedSecrets(before.Secrets, m.cluster.Resolved.Record.Spec.Secrets); len(changed) > 0 {
-		if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("secrets", m.book.Timing().Joined), runbook.A.Manifests.SetKubeSecrets,
-			manifestact.SetKubeSecretsInput{Ref: m.book.Ref(), Before: before.Secrets}); err != nil {
+	if changed := plan.ChangedSecrets(before.Secrets, m.Cluster.Resolved.Record.Spec.Secrets); len(changed) > 0 {
+		if _, err := runbook.Call(ctx, &m.Book.Caller, m.Book.Refusable("secrets", m.Book.Timing().Joined), runbook.A.Manifests.SetKubeSecrets,
+			manifestact.SetKubeSecretsInput{Ref: m.Book.Ref(), Before: before.Secrets}); err != nil {
 			return err
 		}
 		m.secrets = append(m.secrets, changed...)
@@ -92,14 +87,14 @@ func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
 	if err := m.addons.beginAddons(ctx, before); err != nil {
 		return err
 	}
-	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("manifests", m.book.Timing().Joined), runbook.A.Manifests.ApplyUpgradeManifests,
-		manifestact.ApplyUpgradeManifestsInput{Ref: m.book.Ref(), Before: before.Manifests})
+	out, err := runbook.Call(ctx, &m.Book.Caller, m.Book.Refusable("manifests", m.Book.Timing().Joined), runbook.A.Manifests.ApplyUpgradeManifests,
+		manifestact.ApplyUpgradeManifestsInput{Ref: m.Book.Ref(), Before: before.Manifests})
 	if err == nil {
 		m.applied, m.covered = append(m.applied, out.Applied...), append(m.covered, out.Covered...)
 	}
-	for _, of := range m.cluster.Resolved.Record.Spec.Manifests {
-		if slices.Contains(out.Applied, of.Name) && !of.IsBuiltin() && !slices.Contains(m.state.Applied, of.Name) {
-			m.state.Applied = append(m.state.Applied, of.Name)
+	for _, of := range m.Cluster.Resolved.Record.Spec.Manifests {
+		if slices.Contains(out.Applied, of.Name) && !of.IsBuiltin() && !slices.Contains(m.State.Applied, of.Name) {
+			m.State.Applied = append(m.State.Applied, of.Name)
 		}
 	}
 	return err
@@ -107,19 +102,19 @@ func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
 
 // prunes reports whether the objects of former manifests are to be deleted.
 func (m *manifests) prunes(workflow.Context) bool {
-	return m.mayPrune && len(m.cluster.Resolved.Record.Former.Manifests) > 0
+	return m.mayPrune && len(m.Cluster.Resolved.Record.Former.Manifests) > 0
 }
 
 // prune deletes the objects that only former manifests have.
 func (m *manifests) prune(ctx workflow.Context) error {
-	m.state.Begun = true
-	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("delete objects of previous manifests", m.book.Timing().Joined),
-		runbook.A.Manifests.PruneManifests, manifestact.PruneManifestsInput{Ref: m.book.Ref()})
+	m.State.Begun = true
+	out, err := runbook.Call(ctx, &m.Book.Caller, m.Book.Refusable("delete objects of previous manifests", m.Book.Timing().Joined),
+		runbook.A.Manifests.PruneManifests, manifestact.PruneManifestsInput{Ref: m.Book.Ref()})
 	if err != nil {
 		return err
 	}
 	for _, object := range out.Kept {
-		m.book.Note(ctx, "not deleted: %s", object)
+		m.Book.Note(ctx, "not deleted: %s", object)
 	}
 	done := out.Done
 	out.Done = nil
@@ -130,34 +125,34 @@ func (m *manifests) prune(ctx workflow.Context) error {
 	if len(out.Terminating) > 0 {
 		m.outcome.others = append(m.outcome.others, wire.TerminatingText(out.Terminating))
 	}
-	return m.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Pruned: done})
+	return m.Cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Pruned: done})
 }
 
 // syncBootstrap applies Talos' bootstrap manifests, which nodes only create and never update, and
 // waits for their rollout. It runs after each stage, and once more without any stage, in case an
 // earlier upgrade was stopped before it.
 func (m *manifests) syncBootstrap(ctx workflow.Context) error {
-	m.state.RolloutDue = true
-	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("apply Talos' bootstrap manifests", m.book.Timing().Joined),
-		runbook.A.Manifests.SyncBootstrapManifests, manifestact.SyncBootstrapInput{Ref: m.book.Ref(), Nodes: m.cluster.ControlPlanes()})
+	m.State.RolloutDue = true
+	out, err := runbook.Call(ctx, &m.Book.Caller, m.Book.Refusable("apply Talos' bootstrap manifests", m.Book.Timing().Joined),
+		runbook.A.Manifests.SyncBootstrapManifests, manifestact.SyncBootstrapInput{Ref: m.Book.Ref(), Nodes: m.Cluster.ControlPlanes()})
 	if err != nil {
 		return runbook.Failed(stepRendered, err)
 	}
 	m.noteBootstrap(ctx, out)
-	if len(out.Workloads) > 0 && m.state.Begun { // otherwise no workload has changed
-		err = runbook.Do(ctx, &m.book.Caller, m.book.Waiting("rollout of Talos' bootstrap manifests", m.book.Timing().Joined),
-			runbook.A.Manifests.WaitRollout, manifestact.WaitRolloutInput{Ref: m.book.Ref(), Workloads: out.Workloads})
+	if len(out.Workloads) > 0 && m.State.Begun { // otherwise no workload has changed
+		err = runbook.Do(ctx, &m.Book.Caller, m.Book.Waiting("rollout of Talos' bootstrap manifests", m.Book.Timing().Joined),
+			runbook.A.Manifests.WaitRollout, manifestact.WaitRolloutInput{Ref: m.Book.Ref(), Workloads: out.Workloads})
 		if err == nil {
 			err = m.gates.afterRollout(ctx)
 		}
 	}
-	m.bootstrapSynced, m.state.RolloutDue = err == nil, err != nil
+	m.bootstrapSynced, m.State.RolloutDue = err == nil, err != nil
 	return runbook.Failed(stepRendered, err)
 }
 
 // finishRollout repeats a syncBootstrap that has failed, before the next change.
 func (m *manifests) finishRollout(ctx workflow.Context) error {
-	if !m.state.RolloutDue {
+	if !m.State.RolloutDue {
 		return nil
 	}
 	return m.syncBootstrapOnce(ctx)
@@ -165,10 +160,10 @@ func (m *manifests) finishRollout(ctx workflow.Context) error {
 
 // syncBootstrapOnce runs syncBootstrap when no stage is left, unless a stage has done so.
 func (m *manifests) syncBootstrapOnce(ctx workflow.Context) error {
-	if m.bootstrapSynced || len(m.cluster.ControlPlanes()) == 0 {
+	if m.bootstrapSynced || len(m.Cluster.ControlPlanes()) == 0 {
 		return nil
 	}
-	return m.book.Step(ctx, stepRendered, m.syncBootstrap)
+	return m.Book.Step(ctx, stepRendered, m.syncBootstrap)
 }
 
 // noteBootstrap collects the changes to objects over all stages, and notes those that an operator
@@ -177,7 +172,7 @@ func (m *manifests) noteBootstrap(ctx workflow.Context, out wire.SyncBootstrapRe
 	before := m.bootstrap
 	out.Created, out.Changed = union(before.Created, out.Created), union(before.Changed, out.Changed)
 	if len(out.Created)+len(out.Changed) > 0 {
-		m.state.Begun = true
+		m.State.Begun = true
 	}
 	m.bootstrap = out
 	for _, n := range []struct {
@@ -191,12 +186,12 @@ func (m *manifests) noteBootstrap(ctx workflow.Context, out wire.SyncBootstrapRe
 	} {
 		for _, name := range n.now {
 			if !slices.Contains(n.was, name) {
-				m.book.Note(ctx, "%s: %s", name, n.text)
+				m.Book.Note(ctx, "%s: %s", name, n.text)
 			}
 		}
 	}
 	if out.Reason != "" && out.Reason != before.Reason {
-		m.book.Note(ctx, "%s were not applied: %s", stepRendered, out.Reason)
+		m.Book.Note(ctx, "%s were not applied: %s", stepRendered, out.Reason)
 	}
 }
 

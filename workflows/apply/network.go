@@ -8,9 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // Steps that change the network before nodes.
@@ -20,26 +18,19 @@ const (
 )
 
 // network changes the administrators and the subnets of a cluster.
-type network struct {
-	book         *runbook.Runbook
-	cluster      *upgrade.Cluster
-	planProgress *upgrade.PlanProgress
-	state        *api.UpgradeState
-	control      *upgrade.Control
-	stages       *upgrade.Stages
-}
+type network struct{ *scope }
 
 // addsAdministrators reports whether the wanted spec has administrators that the recorded one
 // lacks.
 func (n *network) addsAdministrators() bool {
-	have := n.cluster.Resolved.Record.Spec.Network.AdminCIDRs
-	return slices.ContainsFunc(n.cluster.Resolved.Spec.Network.AdminCIDRs, func(c string) bool { return !slices.Contains(have, c) })
+	have := n.Cluster.Resolved.Record.Spec.Network.AdminCIDRs
+	return slices.ContainsFunc(n.Cluster.Resolved.Spec.Network.AdminCIDRs, func(c string) bool { return !slices.Contains(have, c) })
 }
 
 // addsZones reports whether machines may be in zones in which the recorded spec has none.
 func (n *network) addsZones() bool {
-	have := cloudact.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Record.Spec).Zones
-	want := cloudact.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Spec).Zones
+	have := cloudact.InfrastructureSpec(n.Book.Ref(), n.Cluster.Resolved.Record.Spec).Zones
+	want := cloudact.InfrastructureSpec(n.Book.Ref(), n.Cluster.Resolved.Spec).Zones
 	return slices.ContainsFunc(want, func(z string) bool { return !slices.Contains(have, z) })
 }
 
@@ -47,9 +38,9 @@ func (n *network) addsZones() bool {
 func (n *network) open(ctx workflow.Context) error {
 	switch {
 	case n.addsAdministrators():
-		return n.book.Step(ctx, stepAdmit, n.widen)
+		return n.Book.Step(ctx, stepAdmit, n.widen)
 	case n.addsZones():
-		return n.book.Step(ctx, stepZones, n.widen)
+		return n.Book.Step(ctx, stepZones, n.widen)
 	}
 	return nil
 }
@@ -57,33 +48,33 @@ func (n *network) open(ctx workflow.Context) error {
 // widen opens the endpoint to new administrators before nodes do, and makes the subnets of
 // new zones. Former administrators lose access after all nodes were changed.
 func (n *network) widen(ctx workflow.Context) error {
-	if len(n.planProgress.Plan.Stages) > 0 && n.control.MayDelayNodes() {
-		if err := n.stages.AwaitStart(ctx, n.planProgress.Plan.Stages[0].Stage); err != nil {
+	if len(n.PlanProgress.Plan.Stages) > 0 && n.control.MayDelayNodes() {
+		if err := n.stages.AwaitStart(ctx, n.PlanProgress.Plan.Stages[0].Stage); err != nil {
 			return err
 		}
 	}
-	n.state.Begun = true
+	n.State.Begun = true
 	_, err := n.change(ctx, false)
 	return err
 }
 
 // close ends the access of former administrators.
 func (n *network) close(ctx workflow.Context) error {
-	former := n.cluster.Resolved.Record.Former.Admins
+	former := n.Cluster.Resolved.Record.Former.Admins
 	if len(former) == 0 {
 		return nil
 	}
 	if _, err := n.change(ctx, true); err != nil {
 		return err
 	}
-	return n.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Admins: former})
+	return n.Cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Admins: former})
 }
 
 // change applies the wanted changes of the cluster's network, and returns all its resources.
 func (n *network) change(ctx workflow.Context, closes bool) ([]cloud.Resource, error) {
-	rec, have, err := runbook.ChangeNetwork(ctx, n.book, n.cluster.Resolved.Spec, closes)
+	rec, have, err := runbook.ChangeNetwork(ctx, n.Book, n.Cluster.Resolved.Spec, closes)
 	if rec != nil {
-		n.cluster.Resolved.Record = *rec
+		n.Cluster.Resolved.Record = *rec
 	}
 	return have, err
 }

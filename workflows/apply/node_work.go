@@ -18,11 +18,11 @@ const nodeWorkLimit = 2 * runbook.CancelGrace
 // awaitNodeWork waits for the workflows of nodes that are out of service, and then reads all nodes again. The workflow of a node
 // outlives a terminated upgrade and finishes its reboot, so such a node is no reason to refuse the next change.
 func (p *planner) awaitNodeWork(ctx workflow.Context) error {
-	serves := slices.ContainsFunc(p.cluster.Observed, func(n upgradeplan.UpgradeNode) bool { return n.NodeReady })
-	out := slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n upgradeplan.UpgradeNode) bool {
+	serves := slices.ContainsFunc(p.Cluster.Observed, func(n upgradeplan.UpgradeNode) bool { return n.NodeReady })
+	out := slices.DeleteFunc(slices.Clone(p.Cluster.Observed), func(n upgradeplan.UpgradeNode) bool {
 		return n.Problem == "" && !n.Cordoned && (n.NodeReady || !serves)
 	})
-	if len(out) == 0 || p.state.Begun || p.book.ReadsOnly {
+	if len(out) == 0 || p.State.Begun || p.Book.ReadsOnly {
 		return nil
 	}
 	until := workflow.Now(ctx).Add(nodeWorkLimit)
@@ -32,19 +32,19 @@ func (p *planner) awaitNodeWork(ctx workflow.Context) error {
 		}
 	}
 	// Also without a wait: a workflow may have ended since its node was read.
-	return p.cluster.ObserveFinal(ctx)
+	return p.Cluster.ObserveFinal(ctx)
 }
 
 // awaitNode waits until a node has no workflow, but not beyond a time.
 func (p *planner) awaitNode(ctx workflow.Context, node string, until time.Time) error {
-	id, backoff := cluster.NodeWorkID(p.book.Ref().Name, node), p.book.Timing().Backoff
+	id, backoff := cluster.NodeWorkID(p.Book.Ref().Name, node), p.Book.Timing().Backoff
 	for pause := backoff; workflow.Now(ctx).Before(until); pause = min(2*pause, 15*backoff) {
-		holder, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("check whether "+id+" runs"), runbook.A.Locks.FindHolder,
+		holder, err := runbook.Call(ctx, &p.Book.Caller, p.Book.Short("check whether "+id+" runs"), runbook.A.Locks.FindHolder,
 			temporalact.FindHolderInput{WorkflowID: id})
 		if err != nil || holder.RunID == "" {
 			return err
 		}
-		p.book.SetDetail(ctx, stepObserve, "waiting for another operation on %s", node)
+		p.Book.SetDetail(ctx, stepObserve, "waiting for another operation on %s", node)
 		if err := runbook.Sleep(ctx, pause, "wait for another operation on "+node); err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 // PlanCluster only planning, so a is nil for them. ProvisionCluster is the work of a.create alone.
 func order(a *application, c *change) phases {
 	access := &access{planner: c.planner, app: a}
-	pods := isolation{book: c.planner.book, cluster: c.planner.cluster, state: c.state, control: c.control, addons: c.addons, outcome: c.addons.outcome}
+	pods := isolation{scope: c.scope, addons: c.addons}
 	return phases{
 		{in: finding, step: stepFind, do: a.find},
 		{in: finding, when: a.isMissing, do: a.create},

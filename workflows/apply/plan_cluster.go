@@ -15,12 +15,12 @@ func PlanCluster(ctx workflow.Context, in api.UpgradeInput) (api.UpgradeResult, 
 	}
 	in.PlanOnly, in.State = true, nil
 	c := newChange(ctx, &in, nil)
-	c.book.ReadsOnly = true
+	c.Book.ReadsOnly = true
 	all := order(nil, c)
 	if err := c.begin(ctx, api.TypePlanCluster, all); err != nil {
 		return api.UpgradeResult{}, err
 	}
-	return c.reporter.finish(ctx, c.planner.verdict(all.run(ctx, c.book, planning)))
+	return c.reporter.finish(ctx, c.planner.verdict(all.run(ctx, c.Book, planning)))
 }
 
 // failsIfRefused reports whether a plan with refusals fails, so that a pipeline stops. Commands read the whole result
@@ -31,7 +31,7 @@ func failsIfRefused(ctx workflow.Context) bool {
 
 // verdict returns the error of a run, or else that of a plan whose refusals are all collected.
 func (p *planner) verdict(err error) error {
-	if n := len(p.planProgress.Plan.Refusals); err == nil && p.planOnly && p.failsIfRefused && n > 0 {
+	if n := len(p.PlanProgress.Plan.Refusals); err == nil && p.PlanOnly && p.failsIfRefused && n > 0 {
 		return p.refuse(phrase.Count(n, "problem") + ", nothing was changed: ")
 	}
 	return err

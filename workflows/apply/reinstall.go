@@ -24,9 +24,9 @@ func reinstallsPlane(c *upgrade.Cluster, all []plan.ControlPlane, want int) bool
 // addOrReinstall adds a control plane. If it needs the machine of the one that it replaces, that one is removed first, and nothing waits between the
 // two. detached outlasts a cancellation.
 func (m *membership) addOrReinstall(ctx, detached workflow.Context, x *runbook.Disruption, key string, all []plan.ControlPlane, want int) error {
-	if reinstallsPlane(m.cluster, all, want) {
-		old, _ := m.book.FindMember(plan.ControlPlaneToRemove(all))
-		source, err := runbook.PrepareReplacement(ctx, &m.book.Caller, m.book.Ref(), old.Group, runbook.AddressOf(old))
+	if reinstallsPlane(m.Cluster, all, want) {
+		old, _ := m.Book.FindMember(plan.ControlPlaneToRemove(all))
+		source, err := runbook.PrepareReplacement(ctx, &m.Book.Caller, m.Book.Ref(), old.Group, runbook.AddressOf(old))
 		switch {
 		case err != nil:
 		case source.Lacks != "":
@@ -38,5 +38,5 @@ func (m *membership) addOrReinstall(ctx, detached workflow.Context, x *runbook.D
 			return err
 		}
 	}
-	return m.add(detached, key, plan.ZoneForControlPlane(m.cluster.Resolved.Spec.ControlPlane.Zones, all))
+	return m.add(detached, key, plan.ZoneForControlPlane(m.Cluster.Resolved.Spec.ControlPlane.Zones, all))
 }

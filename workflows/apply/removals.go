@@ -12,17 +12,14 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // removals takes back the removals of groups and control planes that an earlier run has begun, as far as the wanted spec has them again.
 // It goes by what groups and nodes say, since that run may have been terminated. A group ends its pause by itself when it is
 // configured, which follows the commit of a spec that has it.
 type removals struct {
-	book    *runbook.Runbook
-	cluster *upgrade.Cluster
+	*scope
 	members *membership
-	outcome *outcome
 
 	// ending are the ended groups that still delete their machines.
 	ending []string
@@ -30,9 +27,9 @@ type removals struct {
 
 // findEnded notes the wanted groups whose removal has ended their workflows. They count as new ones.
 func (r *removals) findEnded(ctx workflow.Context) error {
-	for _, g := range r.cluster.RestoredGroups() {
-		s, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("read group "+g.Name), runbook.A.Groups.ReadGroup,
-			temporalact.ReadGroupInput{Ref: r.book.Ref(), Group: g.Name})
+	for _, g := range r.Cluster.RestoredGroups() {
+		s, err := runbook.Call(ctx, &r.Book.Caller, r.Book.Short("read group "+g.Name), runbook.A.Groups.ReadGroup,
+			temporalact.ReadGroupInput{Ref: r.Book.Ref(), Group: g.Name})
 		switch {
 		case runbook.KindOf(err) == fault.NotFound:
 		case err != nil:
@@ -42,7 +39,7 @@ func (r *removals) findEnded(ctx workflow.Context) error {
 		default:
 			continue
 		}
-		r.cluster.Ended = append(r.cluster.Ended, g.Name)
+		r.Cluster.Ended = append(r.Cluster.Ended, g.Name)
 	}
 	return nil
 }
@@ -50,12 +47,12 @@ func (r *removals) findEnded(ctx workflow.Context) error {
 // awaitEnded waits until ended groups have deleted their machines, so that their workflows can start again.
 func (r *removals) awaitEnded(ctx workflow.Context) error {
 	for _, name := range r.ending {
-		if err := r.book.Step(ctx, "wait until the removed group "+name+" has ended", func(ctx workflow.Context) error {
-			return r.book.EndGroup(ctx, r.book.Continued(plan.ForChange), name, "it was removed from the cluster's spec")
+		if err := r.Book.Step(ctx, "wait until the removed group "+name+" has ended", func(ctx workflow.Context) error {
+			return r.Book.EndGroup(ctx, r.Book.Continued(plan.ForChange), name, "it was removed from the cluster's spec")
 		}); err != nil {
 			return err
 		}
-		delete(r.book.Groups, name)
+		delete(r.Book.Groups, name)
 	}
 	r.ending = nil
 	return nil
@@ -64,7 +61,7 @@ func (r *removals) awaitEnded(ctx workflow.Context) error {
 // uncordon lets the wanted nodes run pods again, before others are drained. Control planes wait until it is known which of them stay.
 func (r *removals) uncordon(ctx workflow.Context) error {
 	var names []string
-	for _, n := range r.cluster.Observed {
+	for _, n := range r.Cluster.Observed {
 		if n.Removal && (n.Role != cluster.RoleControlPlane || !n.LeftEtcd && !r.members.changesControlPlanes()) {
 			names = append(names, n.Name)
 		}
@@ -72,8 +69,8 @@ func (r *removals) uncordon(ctx workflow.Context) error {
 	if len(names) == 0 {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("uncordon nodes that stay"), runbook.A.Drift.RestoreNodes,
-		drift.RestoreNodesInput{Ref: r.book.Ref(), Uncordon: names})
+	_, err := runbook.Call(ctx, &r.Book.Caller, r.Book.Short("uncordon nodes that stay"), runbook.A.Drift.RestoreNodes,
+		drift.RestoreNodesInput{Ref: r.Book.Ref(), Uncordon: names})
 	if err == nil {
 		r.outcome.others = append(r.outcome.others, "the removal of "+phrase.Count(len(names), "node")+" was reverted")
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
-	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -24,13 +23,7 @@ const (
 
 // replacements waits for what node groups have begun with former settings. A plan has only nodes, and a group finishes a boot or a
 // replacement whatever it is told meanwhile.
-type replacements struct {
-	book     *runbook.Runbook
-	cluster  *upgrade.Cluster
-	state    *api.UpgradeState
-	strategy *upgradeplan.UpgradeStrategy
-	outcome  *outcome
-}
+type replacements struct{ *scope }
 
 // selection returns the machines of a group that are in progress.
 type selection func(group string, view *runbook.GroupView) []api.MemberStatus
@@ -39,30 +32,30 @@ type selection func(group string, view *runbook.GroupView) []api.MemberStatus
 // are the workflow ids of the groups that the plan has seen; later ones have never had other settings.
 func (r *replacements) awaitJoining(ctx workflow.Context, planned []string) (bool, error) {
 	groups, _ := r.inProgress(r.joining)
-	if !r.state.Begun && len(groups) == 0 && !r.missedNode() {
+	if !r.State.Begun && len(groups) == 0 && !r.missedNode() {
 		return false, nil
 	}
-	if err := r.book.AskGroups(ctx, planned); err != nil {
+	if err := r.Book.AskGroups(ctx, planned); err != nil {
 		return false, err
 	}
 	if groups, _ = r.inProgress(r.joining); len(groups) == 0 {
 		return r.missedNode(), nil
 	}
-	return true, r.book.Step(ctx, stepJoining, func(ctx workflow.Context) error { return r.poll(ctx, stepJoining, r.joining) })
+	return true, r.Book.Step(ctx, stepJoining, func(ctx workflow.Context) error { return r.poll(ctx, stepJoining, r.joining) })
 }
 
 // awaitLeaving waits until machines with former settings are deleted, which needs no new plan. It warns of those in paused groups.
 func (r *replacements) awaitLeaving(ctx workflow.Context) error {
 	if groups, _ := r.inProgress(leaving); len(groups) > 0 {
-		if err := r.book.Step(ctx, stepLeaving, func(ctx workflow.Context) error { return r.poll(ctx, stepLeaving, leaving) }); err != nil {
+		if err := r.Book.Step(ctx, stepLeaving, func(ctx workflow.Context) error { return r.poll(ctx, stepLeaving, leaving) }); err != nil {
 			return err
 		}
 	}
-	for _, g := range r.cluster.Resolved.Spec.NodeGroups {
-		if view := r.book.Groups[g.Name]; view != nil && view.Paused != "" && len(view.FormerLeaving) > 0 {
-			r.outcome.warnings = append(r.outcome.warnings, plan.Refusal{Field: g.Name, Reason: fmt.Sprintf(
+	for _, g := range r.Cluster.Resolved.Spec.NodeGroups {
+		if view := r.Book.Groups[g.Name]; view != nil && view.Paused != "" && len(view.FormerLeaving) > 0 {
+			r.Warnings = append(r.Warnings, plan.Refusal{Field: g.Name, Reason: fmt.Sprintf(
 				"the group is paused (%s), and has not deleted %s; resume it with: %s",
-				view.Paused, someNames(view.FormerLeaving), remedy.ResumeGroup(r.book.Ref().Name, g.Name))})
+				view.Paused, someNames(view.FormerLeaving), remedy.ResumeGroup(r.Book.Ref().Name, g.Name))})
 		}
 	}
 	return nil
@@ -70,23 +63,23 @@ func (r *replacements) awaitLeaving(ctx workflow.Context) error {
 
 // poll asks the groups until nothing is in progress, for as long as a replacement may take. Groups do not report a deletion unasked.
 func (r *replacements) poll(ctx workflow.Context, step string, which selection) error {
-	timing := r.book.Timing()
-	until := workflow.Now(ctx).Add(timing.Provision + timing.Joined + upgrade.DrainLimit(*r.strategy, timing))
+	timing := r.Book.Timing()
+	until := workflow.Now(ctx).Add(timing.Provision + timing.Joined + upgrade.DrainLimit(*r.Strategy, timing))
 	for pause := timing.Backoff; ; pause = min(2*pause, 15*timing.Backoff) {
 		groups, machines := r.inProgress(which)
 		if len(groups) == 0 {
 			return nil
 		}
-		r.cluster.Awaited = append(slices.DeleteFunc(r.cluster.Awaited, func(m api.MemberStatus) bool { return !r.isSkipped(m.ID) }), machines...)
+		r.Cluster.Awaited = append(slices.DeleteFunc(r.Cluster.Awaited, func(m api.MemberStatus) bool { return !r.isSkipped(m.ID) }), machines...)
 		if workflow.Now(ctx).After(until) {
 			return runbook.Fail(fault.Conflict, "still in progress: %s; for the cause, run: %s",
-				someNames(machines), remedy.Group(r.book.Ref().Name, runbook.GroupOf(groups[0])))
+				someNames(machines), remedy.Group(r.Book.Ref().Name, runbook.GroupOf(groups[0])))
 		}
-		r.book.SetDetail(ctx, step, "%s", someNames(machines))
+		r.Book.SetDetail(ctx, step, "%s", someNames(machines))
 		if err := runbook.Sleep(ctx, pause, step); err != nil {
 			return err
 		}
-		if err := r.book.AskGroups(ctx, groups); err != nil {
+		if err := r.Book.AskGroups(ctx, groups); err != nil {
 			return err
 		}
 	}
@@ -102,25 +95,25 @@ func someNames(machines []api.MemberStatus) string {
 
 // inProgress returns the machines to wait for, and the workflow ids of their groups. It leaves out skipped ones and their surge machines.
 func (r *replacements) inProgress(which selection) (groups []string, machines []api.MemberStatus) {
-	for _, g := range r.cluster.Resolved.Spec.NodeGroups {
-		view := r.book.Groups[g.Name]
+	for _, g := range r.Cluster.Resolved.Spec.NodeGroups {
+		view := r.Book.Groups[g.Name]
 		if view == nil {
 			continue
 		}
 		found := slices.DeleteFunc(which(g.Name, view), func(m api.MemberStatus) bool { return r.isSkipped(m.ID) || r.isSkipped(view.SurgeFor[m.ID]) })
 		if len(found) > 0 {
-			groups, machines = append(groups, cluster.GroupID(r.book.Ref().Name, g.Name)), append(machines, found...)
+			groups, machines = append(groups, cluster.GroupID(r.Book.Ref().Name, g.Name)), append(machines, found...)
 		}
 	}
 	return groups, machines
 }
 
-func (r *replacements) isSkipped(id string) bool { return slices.Contains(r.state.Skipped, id) }
+func (r *replacements) isSkipped(id string) bool { return slices.Contains(r.State.Skipped, id) }
 
 // joining selects machines that will be nodes and may have former settings. A surge machine counts with any settings, since it may
 // also have the versions or the config of a change that was taken back.
 func (r *replacements) joining(group string, view *runbook.GroupView) (out []api.MemberStatus) {
-	former := r.cluster.FormerMachines(group)
+	former := r.Cluster.FormerMachines(group)
 	for _, m := range view.Members {
 		boots := m.Phase == api.MemberBooting || m.Phase == api.MemberCreating && view.Paused == ""
 		if m.Surge && (boots || m.Phase == api.MemberJoined) || boots && (r.isRenewed(group) || slices.Contains(former, m.ID)) {
@@ -140,12 +133,12 @@ func leaving(_ string, view *runbook.GroupView) []api.MemberStatus {
 
 // isRenewed reports whether a patch needs new machines in a group. Only a node tells whether its machine was made with that patch.
 func (r *replacements) isRenewed(group string) bool {
-	return slices.Contains(r.cluster.Resolved.Renewed, group)
+	return slices.Contains(r.Cluster.Resolved.Renewed, group)
 }
 
 // missedNode reports whether a worker node that may have former settings has joined since the last plan.
 func (r *replacements) missedNode() bool {
-	return len(r.cluster.Targets(func(m api.MemberStatus) bool {
-		return m.Role == cluster.RoleWorker && (m.CreatedWith != "" || r.isRenewed(m.Group)) && r.cluster.FindObserved(m.ID).Machine == ""
+	return len(r.Cluster.Targets(func(m api.MemberStatus) bool {
+		return m.Role == cluster.RoleWorker && (m.CreatedWith != "" || r.isRenewed(m.Group)) && r.Cluster.FindObserved(m.ID).Machine == ""
 	})) > 0
 }

@@ -12,8 +12,8 @@ import (
 // replacementsOf returns the replacements of a cluster with one group.
 func replacementsOf(view *runbook.GroupView) *replacements {
 	book := &runbook.Runbook{Groups: map[string]*runbook.GroupView{"worker": view}}
-	r := &replacements{book: book, cluster: &upgrade.Cluster{Book: book}, state: &api.UpgradeState{}}
-	r.cluster.Resolved.Spec.NodeGroups = []cluster.NodeGroup{{Name: "worker"}}
+	r := &replacements{&scope{Scope: &upgrade.Scope{Book: book, Cluster: &upgrade.Cluster{Book: book}, State: &api.UpgradeState{}}}}
+	r.Cluster.Resolved.Spec.NodeGroups = []cluster.NodeGroup{{Name: "worker"}}
 	return r
 }
 
@@ -22,7 +22,7 @@ func TestSurgeMachineOfASkippedNodeIsNotAwaited(t *testing.T) {
 		Members: []api.MemberStatus{{ID: "new", Surge: true, Phase: api.MemberBooting}}, SurgeFor: map[string]string{"new": "old"},
 	})
 	for skipped, want := range map[string]int{"other": 1, "old": 0, "new": 0} {
-		r.state.Skipped = []string{skipped}
+		r.State.Skipped = []string{skipped}
 		if _, machines := r.inProgress(r.joining); len(machines) != want {
 			t.Errorf("%s is skipped, and %v are awaited", skipped, machines)
 		}
@@ -32,7 +32,7 @@ func TestSurgeMachineOfASkippedNodeIsNotAwaited(t *testing.T) {
 func TestNewNodeOfARenewedGroupNeedsAPlan(t *testing.T) {
 	r := replacementsOf(&runbook.GroupView{Members: []api.MemberStatus{{ID: "new", Group: "worker", Role: cluster.RoleWorker, Phase: api.MemberReady}}})
 	for renewed, want := range map[string]bool{"batch": false, "worker": true} {
-		r.cluster.Resolved.Renewed = []string{renewed}
+		r.Cluster.Resolved.Renewed = []string{renewed}
 		if got := r.missedNode(); got != want {
 			t.Errorf("%s is renewed, and a node is missed: %t", renewed, got)
 		}

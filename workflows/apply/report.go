@@ -20,7 +20,6 @@ import (
 
 // outcome collects for the report what was done beside nodes and settings.
 type outcome struct {
-	warnings upgrade.Warnings
 	// reduced are the groups that were reduced to their max, and others has a phrase for each thing that was done.
 	reduced, others []string
 	failedAddons    []string
@@ -28,53 +27,47 @@ type outcome struct {
 
 // reporter describes what an upgrade has done, and what not.
 type reporter struct {
-	book         *runbook.Runbook
-	cluster      *upgrade.Cluster
-	planProgress *upgrade.PlanProgress
-	state        *api.UpgradeState
-	control      *upgrade.Control
-	manifests    *manifests
-	members      *membership
-	sizes        *sizes
-	outcome      *outcome
-	planOnly     bool
+	*scope
+	manifests *manifests
+	members   *membership
+	sizes     *sizes
 }
 
 // status answers the query of an upgrade.
 func (r *reporter) status() (api.UpgradeStatus, error) {
 	s := r.control.Status()
-	s.Warnings, s.Manifests, s.Bootstrap = r.outcome.warnings, r.manifests.diff, r.manifests.bootstrap
+	s.Warnings, s.Manifests, s.Bootstrap = r.Warnings, r.manifests.diff, r.manifests.bootstrap
 	return s, nil
 }
 
 // finish ends an upgrade with its report. After a cancellation the report lists what was not done.
 func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, error) {
 	out := api.UpgradeResult{
-		Cluster: r.book.Ref(), Plan: r.planProgress.Plan, From: r.state.From, To: activities.VersionsOf(r.cluster.Resolved.Record.Pinned),
-		Upgraded: len(r.state.Upgraded), Nodes: r.cluster.Observed, Warnings: r.outcome.warnings,
+		Cluster: r.Book.Ref(), Plan: r.PlanProgress.Plan, From: r.State.From, To: activities.VersionsOf(r.Cluster.Resolved.Record.Pinned),
+		Upgraded: len(r.State.Upgraded), Nodes: r.Cluster.Observed, Warnings: r.Warnings,
 		Manifests: r.manifests.diff, Bootstrap: r.manifests.bootstrap, Pruned: r.manifests.pruned,
-		Reduced: r.outcome.reduced, Skipped: r.skippedNames(), FailedAddons: r.outcome.failedAddons, Reconnected: r.state.Reconnected,
+		Reduced: r.outcome.reduced, Skipped: r.skippedNames(), FailedAddons: r.outcome.failedAddons, Reconnected: r.State.Reconnected,
 	}
-	r.book.Progress.Failure = runbook.FailureOf(err)
+	r.Book.Progress.Failure = runbook.FailureOf(err)
 	switch {
 	case workflow.IsContinueAsNewError(err):
 		return out, err
-	case err == nil && r.planOnly:
+	case err == nil && r.PlanOnly:
 		out.Message = r.planText()
-	case err == nil && len(r.state.Upgraded) == 0 && !r.state.Begun && !r.state.KineRecorded:
-		out.Message = fmt.Sprintf("cluster %q is already up to date; nothing was changed", r.book.Ref().Name)
+	case err == nil && len(r.State.Upgraded) == 0 && !r.State.Begun && !r.State.KineRecorded:
+		out.Message = fmt.Sprintf("cluster %q is already up to date; nothing was changed", r.Book.Ref().Name)
 	case err == nil:
-		out.Message = fmt.Sprintf("cluster %q: %s%s", r.book.Ref().Name, r.doneText(), r.manifests.bootstrapText()+r.skippedText())
+		out.Message = fmt.Sprintf("cluster %q: %s%s", r.Book.Ref().Name, r.doneText(), r.manifests.bootstrapText()+r.skippedText())
 	case temporal.IsCanceledError(err):
-		r.book.Progress.Failure = &api.Failure{Message: r.report()}
+		r.Book.Progress.Failure = &api.Failure{Message: r.report()}
 		err = temporal.NewCanceledError(r.report())
-	case r.state.Begun:
+	case r.State.Begun:
 		err = runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.Cause(err), r.report())
-	case r.state.KineRecorded:
-		err = runbook.Failed(kineText(r.state)+"; then", err)
+	case r.State.KineRecorded:
+		err = runbook.Failed(kineText(r.State)+"; then", err)
 	}
-	if r.book.Ref().UID != "" {
-		r.book.Phase(ctx, cluster.PhaseReady)
+	if r.Book.Ref().UID != "" {
+		r.Book.Phase(ctx, cluster.PhaseReady)
 	}
 	r.control.Page(ctx)
 	return out, err
@@ -82,11 +75,11 @@ func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, e
 
 // doneText says what a successful upgrade has done.
 func (r *reporter) doneText() string {
-	done := []string{cmp.Or(changedNodesText(r.state), "no node had to change")}
-	for _, name := range r.state.Applied {
+	done := []string{cmp.Or(changedNodesText(r.State), "no node had to change")}
+	for _, name := range r.State.Applied {
 		done = append(done, "manifest "+name+" applied")
 	}
-	for _, c := range r.state.Changes {
+	for _, c := range r.State.Changes {
 		done = append(done, c.String())
 	}
 	return strings.Join(append(done, r.outcome.others...), "; ")
@@ -116,14 +109,14 @@ func changedNodesText(s *api.UpgradeState) string {
 
 func (r *reporter) skippedNames() []string {
 	var out []string
-	for _, id := range r.state.Skipped {
-		out = append(out, r.cluster.NameOf(id))
+	for _, id := range r.State.Skipped {
+		out = append(out, r.Cluster.NameOf(id))
 	}
 	return out
 }
 
 func (r *reporter) skippedText() string {
-	if len(r.state.Skipped) == 0 {
+	if len(r.State.Skipped) == 0 {
 		return ""
 	}
 	return "; skipped: " + strings.Join(r.skippedNames(), ", ")
@@ -131,7 +124,7 @@ func (r *reporter) skippedText() string {
 
 // planText says what the upgrade would do.
 func (r *reporter) planText() string {
-	p := r.planProgress.Plan
+	p := r.PlanProgress.Plan
 	if len(p.Refusals) > 0 {
 		return "it cannot start: " + Refusals(p.Refusals)
 	}
@@ -157,14 +150,14 @@ func (r *reporter) planText() string {
 // report lists what was and was not done.
 func (r *reporter) report() string {
 	var left []string
-	for _, l := range r.planProgress.Plan.Stages[r.planProgress.Done:] {
+	for _, l := range r.PlanProgress.Plan.Stages[r.PlanProgress.Done:] {
 		left = append(left, upgrade.DescribeStage(l.Stage))
 	}
-	out := cmp.Or(changedNodesText(r.state), "0 nodes were upgraded")
-	if failed := r.planProgress.FailedNodes(); failed != "" {
+	out := cmp.Or(changedNodesText(r.State), "0 nodes were upgraded")
+	if failed := r.PlanProgress.FailedNodes(); failed != "" {
 		out += "; failed: " + failed
 	}
-	if open := r.planProgress.OpenNodes(); open != "" {
+	if open := r.PlanProgress.OpenNodes(); open != "" {
 		out += "; not done: " + open
 	}
 	if len(left) > 0 {
@@ -177,9 +170,9 @@ func (r *reporter) report() string {
 		out += "; control planes: " + left
 	}
 	if node := r.control.Unreplaced; node != "" {
-		out += "; the replacement of " + node + " has not ended, see: " + string(remedy.Status(r.book.Ref().Name))
+		out += "; the replacement of " + node + " has not ended, see: " + string(remedy.Status(r.Book.Ref().Name))
 	}
-	if open := r.cluster.Resolved.Record.Former.Admins; len(open) > 0 {
+	if open := r.Cluster.Resolved.Record.Former.Admins; len(open) > 0 {
 		out += "; previous administrators keep access until the next upgrade ends: " + strings.Join(open, ", ")
 	}
 	return out + r.sizes.oversizedText() + r.skippedText() + "; start it again to continue"
@@ -188,21 +181,21 @@ func (r *reporter) report() string {
 // settingsLeft names the changed settings that are not recorded yet, and the groups that are not created or removed yet.
 func (r *reporter) settingsLeft() []string {
 	var out []string
-	have := r.cluster.Resolved.Record.Spec
-	for _, c := range plan.SettingChanges(have, r.cluster.Resolved.Spec) {
+	have := r.Cluster.Resolved.Record.Spec
+	for _, c := range plan.SettingChanges(have, r.Cluster.Resolved.Spec) {
 		if !strings.HasPrefix(c.Field, "spec.controlPlane.") || !r.members.changesControlPlanes() { // controlPlanesLeft says more
 			out = append(out, c.Field)
 		}
 	}
-	for _, g := range r.cluster.AddedGroups() {
+	for _, g := range r.Cluster.AddedGroups() {
 		if runbook.HasGroup(have, g.Name) {
 			out = append(out, "create group "+g.Name)
 		}
 	}
-	for _, name := range r.state.JoiningGroups {
+	for _, name := range r.State.JoiningGroups {
 		out = append(out, "create group "+name)
 	}
-	for _, name := range r.cluster.RemovedGroups() {
+	for _, name := range r.Cluster.RemovedGroups() {
 		if !runbook.HasGroup(have, name) {
 			out = append(out, "remove group "+name)
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
-	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
 )
@@ -20,22 +19,18 @@ const maxIterations = 4
 
 // round carries out one plan: its stages, and what has to come before machines are replaced or settings are applied.
 type round struct {
-	book         *runbook.Runbook
-	cluster      *upgrade.Cluster
-	planProgress *upgrade.PlanProgress
-	state        *api.UpgradeState
-	stages       *upgrade.Stages
-	manifests    *manifests
-	members      *membership
-	settings     *settings
+	*scope
+	manifests *manifests
+	members   *membership
+	settings  *settings
 
 	// replaces and changes say what control planes needed before a phase changed the record.
 	replaces, changes bool
 }
 
-func (r *round) hasStages(workflow.Context) bool { return len(r.planProgress.Plan.Stages) > 0 }
+func (r *round) hasStages(workflow.Context) bool { return len(r.PlanProgress.Plan.Stages) > 0 }
 
-func (r *round) stagesLeft() bool { return r.planProgress.Done < len(r.planProgress.Plan.Stages) }
+func (r *round) stagesLeft() bool { return r.PlanProgress.Done < len(r.PlanProgress.Plan.Stages) }
 
 // isIdle reports whether nodes, control planes and settings are as wanted.
 func (r *round) isIdle(ctx workflow.Context) bool {
@@ -44,12 +39,12 @@ func (r *round) isIdle(ctx workflow.Context) bool {
 
 // count counts the round, and refuses one too many.
 func (r *round) count(workflow.Context) error {
-	if r.state.Rounds < maxIterations {
-		r.state.Rounds++
+	if r.State.Rounds < maxIterations {
+		r.State.Rounds++
 		return nil
 	}
 	var outdated []string
-	for _, l := range r.planProgress.Plan.Stages {
+	for _, l := range r.PlanProgress.Plan.Stages {
 		for _, n := range l.Nodes {
 			outdated = append(outdated, n.Name)
 		}
@@ -60,7 +55,7 @@ func (r *round) count(workflow.Context) error {
 // changeNodes runs all stages but the one that replaces machines, which is the last of a plan.
 func (r *round) changeNodes(ctx workflow.Context) error {
 	for r.stagesLeft() {
-		if stage, _ := r.planProgress.Enter(r.state.Rounds); stage.Kind == upgradeplan.StageMachines {
+		if stage, _ := r.PlanProgress.Enter(r.State.Rounds); stage.Kind == upgradeplan.StageMachines {
 			return nil
 		}
 		if err := r.runStage(ctx); err != nil {
@@ -80,8 +75,8 @@ func (r *round) replaceMachines(ctx workflow.Context) error {
 
 // runStage runs the next stage, and then applies Talos' bootstrap manifests.
 func (r *round) runStage(ctx workflow.Context) error {
-	stage, step := r.planProgress.Enter(r.state.Rounds)
-	err := r.book.Step(ctx, step, func(ctx workflow.Context) error {
+	stage, step := r.PlanProgress.Enter(r.State.Rounds)
+	err := r.Book.Step(ctx, step, func(ctx workflow.Context) error {
 		want, err := r.stages.Prepare(ctx, stage)
 		if err != nil {
 			return err
@@ -93,14 +88,14 @@ func (r *round) runStage(ctx workflow.Context) error {
 		return r.manifests.syncBootstrap(ctx)
 	})
 	if err == nil {
-		r.planProgress.Done++
+		r.PlanProgress.Done++
 	}
 	return err
 }
 
 // fixesLater reports whether this is the corrective change of an unhealthy cluster, with another stage after the current one.
 func (r *round) fixesLater() bool {
-	return len(r.state.Unhealthy) > 0 && r.planProgress.Done+1 < len(r.planProgress.Plan.Stages)
+	return len(r.State.Unhealthy) > 0 && r.PlanProgress.Done+1 < len(r.PlanProgress.Plan.Stages)
 }
 
 // createsFirst reports whether new groups are created now, before machines or control planes are replaced: the pods of those find
@@ -127,7 +122,7 @@ func (r *round) awaitMachines(ctx workflow.Context) error {
 	if !r.stagesLeft() {
 		return nil
 	}
-	return r.stages.AwaitStart(ctx, r.planProgress.Plan.Stages[r.planProgress.Done].Stage)
+	return r.stages.AwaitStart(ctx, r.PlanProgress.Plan.Stages[r.PlanProgress.Done].Stage)
 }
 
 // createGroups creates new groups, and removes none.
@@ -143,8 +138,8 @@ func (r *round) replaceControlPlanes(ctx workflow.Context) error {
 	if err := r.awaitMachines(ctx); err != nil {
 		return err
 	}
-	have, want := r.book.Spec, r.cluster.Resolved.Spec
-	patched := r.cluster.Uncommitted() && slices.Contains(r.cluster.Resolved.Renewed, cluster.ControlPlaneGroup)
+	have, want := r.Book.Spec, r.Cluster.Resolved.Spec
+	patched := r.Cluster.Uncommitted() && slices.Contains(r.Cluster.Resolved.Renewed, cluster.ControlPlaneGroup)
 	moved := have.ControlPlane.Zone != want.ControlPlane.Zone || !slices.Equal(have.ControlPlane.Zones, want.ControlPlane.Zones)
 	if patched || moved || upgrade.MachineSettings(have, cluster.ControlPlaneGroup) != upgrade.MachineSettings(want, cluster.ControlPlaneGroup) {
 		if err := r.members.awaitFirstAdmission(ctx); err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -21,12 +20,7 @@ import (
 
 // sizes reduces node groups to their max.
 type sizes struct {
-	book     *runbook.Runbook
-	cluster  *upgrade.Cluster
-	state    *api.UpgradeState
-	strategy *upgradeplan.UpgradeStrategy
-	control  *upgrade.Control
-	outcome  *outcome
+	*scope
 	// confirmed says that groups are to be reduced: those in only, or all if that is empty.
 	confirmed bool
 	only      []string
@@ -39,7 +33,7 @@ type sizes struct {
 func (s *sizes) reduce(ctx workflow.Context) error {
 	for _, g := range s.oversized() {
 		step := "reduce group " + g.Name
-		if err := s.book.Step(ctx, step, func(ctx workflow.Context) error {
+		if err := s.Book.Step(ctx, step, func(ctx workflow.Context) error {
 			x := s.control.Disruption(step, step)
 			if err := x.AwaitAdmission(ctx); err != nil {
 				return err
@@ -55,7 +49,7 @@ func (s *sizes) reduce(ctx workflow.Context) error {
 // sizeOf is the number of machines that count towards the target of a group, according to its reports.
 func (s *sizes) sizeOf(group string) int {
 	n := 0
-	if v := s.book.Groups[group]; v != nil {
+	if v := s.Book.Groups[group]; v != nil {
 		for _, m := range v.Members {
 			if m.Counted() {
 				n++
@@ -70,7 +64,7 @@ func (s *sizes) oversized() []cluster.NodeGroup {
 	if !s.confirmed {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(s.cluster.Resolved.Spec.NodeGroups), func(g cluster.NodeGroup) bool {
+	return slices.DeleteFunc(slices.Clone(s.Cluster.Resolved.Spec.NodeGroups), func(g cluster.NodeGroup) bool {
 		return s.sizeOf(g.Name) <= g.Max || len(s.only) > 0 && !slices.Contains(s.only, g.Name)
 	})
 }
@@ -90,20 +84,20 @@ func (s *sizes) oversizedText() string {
 // shrink lets a group drain and delete its machines beyond max, and waits until they are gone. The group
 // chooses them: those that are not ready first.
 func (s *sizes) shrink(ctx workflow.Context, x *runbook.Disruption, g cluster.NodeGroup) error {
-	s.state.Begun = true
-	ask := func() error { return s.book.AskGroups(ctx, []string{cluster.GroupID(s.book.Ref().Name, g.Name)}) }
+	s.State.Begun = true
+	ask := func() error { return s.Book.AskGroups(ctx, []string{cluster.GroupID(s.Book.Ref().Name, g.Name)}) }
 	if err := ask(); err != nil {
 		return err
 	}
-	had, before := s.sizeOf(g.Name), slices.Clone(s.book.Group(g.Name).Members)
+	had, before := s.sizeOf(g.Name), slices.Clone(s.Book.Group(g.Name).Members)
 	for try := 1; s.sizeOf(g.Name) > g.Max; try++ {
-		switch why := s.book.Group(g.Name).Paused; {
+		switch why := s.Book.Group(g.Name).Paused; {
 		case why != "":
 			return runbook.Fail(fault.Conflict, "the group has more machines than its max of %d, and is paused (%s); resume it first: %s",
-				g.Max, why, remedy.ResumeGroup(s.book.Ref().Name, g.Name))
+				g.Max, why, remedy.ResumeGroup(s.Book.Ref().Name, g.Name))
 		case try > maxRequests:
 			return runbook.Fail(fault.Conflict, "the group keeps %s, more than its max of %d; see: %s",
-				phrase.Count(s.sizeOf(g.Name), "machine"), g.Max, remedy.Group(s.book.Ref().Name, g.Name))
+				phrase.Count(s.sizeOf(g.Name), "machine"), g.Max, remedy.Group(s.Book.Ref().Name, g.Name))
 		}
 		if err := s.setTarget(ctx, x, g); err != nil {
 			return err
@@ -115,7 +109,7 @@ func (s *sizes) shrink(ctx workflow.Context, x *runbook.Disruption, g cluster.No
 			break
 		}
 		// After its start, a group applies requests when it has compared itself with the cloud.
-		if err := runbook.Sleep(ctx, time.Duration(try)*s.book.Timing().Backoff, "wait until group "+g.Name+" accepts the request"); err != nil {
+		if err := runbook.Sleep(ctx, time.Duration(try)*s.Book.Timing().Backoff, "wait until group "+g.Name+" accepts the request"); err != nil {
 			return err
 		}
 	}
@@ -133,9 +127,9 @@ func (s *sizes) shrink(ctx workflow.Context, x *runbook.Disruption, g cluster.No
 // leaves instead if there is any.
 func (s *sizes) awaitRemovals(ctx workflow.Context, g cluster.NodeGroup, before []api.MemberStatus) error {
 	hasLeft := func(m api.MemberStatus) bool {
-		return !slices.ContainsFunc(s.book.Group(g.Name).Members, func(o api.MemberStatus) bool { return o.ID == m.ID })
+		return !slices.ContainsFunc(s.Book.Group(g.Name).Members, func(o api.MemberStatus) bool { return o.ID == m.ID })
 	}
-	why := fmt.Sprintf("see: %s", remedy.Group(s.book.Ref().Name, g.Name))
+	why := fmt.Sprintf("see: %s", remedy.Group(s.Book.Ref().Name, g.Name))
 	for {
 		var rest []api.MemberStatus
 		for _, m := range before {
@@ -150,7 +144,7 @@ func (s *sizes) awaitRemovals(ctx workflow.Context, g cluster.NodeGroup, before 
 		if len(rest) == len(before) {
 			return nil
 		}
-		if err := s.book.AskGroups(ctx, []string{cluster.GroupID(s.book.Ref().Name, g.Name)}); err != nil {
+		if err := s.Book.AskGroups(ctx, []string{cluster.GroupID(s.Book.Ref().Name, g.Name)}); err != nil {
 			return err
 		}
 		if n := s.sizeOf(g.Name); n > g.Max {
@@ -167,10 +161,10 @@ const maxRequests = 10
 // a repeated one as before, even if that was a refusal.
 func (s *sizes) setTarget(ctx workflow.Context, x *runbook.Disruption, g cluster.NodeGroup) error {
 	s.requests++
-	err := x.Signal(ctx, cluster.GroupID(s.book.Ref().Name, g.Name), api.SignalSetTarget, api.ScaleRequest{
+	err := x.Signal(ctx, cluster.GroupID(s.Book.Ref().Name, g.Name), api.SignalSetTarget, api.ScaleRequest{
 		RequestID: fmt.Sprintf("%s-size-%s-%d", workflow.GetInfo(ctx).WorkflowExecution.RunID, g.Name, s.requests),
-		Cluster:   s.book.Ref(), Target: new(g.Max), Reason: fmt.Sprintf("the spec allows at most %s", phrase.Count(g.Max, "machine")),
-		Drain: s.strategy.DrainOverride(s.book.Spec, g.Name).Request(), Removal: true, Lose: s.cluster.Lose,
+		Cluster:   s.Book.Ref(), Target: new(g.Max), Reason: fmt.Sprintf("the spec allows at most %s", phrase.Count(g.Max, "machine")),
+		Drain: s.Strategy.DrainOverride(s.Book.Spec, g.Name).Request(), Removal: true, Lose: s.Cluster.Lose,
 	})
 	if runbook.IsNotRunning(err) {
 		return runbook.Fail(fault.NotFound, "group %s does not run; start it with: %s", g.Name, remedy.StartGroups(remedy.File))
@@ -181,10 +175,10 @@ func (s *sizes) setTarget(ctx workflow.Context, x *runbook.Disruption, g cluster
 // waitGone waits until a group has deleted a machine. When a disruption budget holds up its drain, an operator
 // is told, and the group continues.
 func (s *sizes) waitGone(ctx workflow.Context, m api.MemberStatus) error {
-	in := temporalact.ReplaceInput{Ref: s.book.Ref(), Group: m.Group, Machine: m.ID, Pausable: true}
+	in := temporalact.ReplaceInput{Ref: s.Book.Ref(), Group: m.Group, Machine: m.ID, Pausable: true}
 	return runbook.WithRetries(ctx, func(ctx workflow.Context) error {
-		limit := upgrade.DrainLimit(*s.strategy, s.book.Timing()) + s.book.Timing().Delete
-		return runbook.Do(ctx, &s.book.Caller, s.book.Waiting("wait until "+m.Name+" is deleted", limit), runbook.A.Groups.WaitReplaced, in)
+		limit := upgrade.DrainLimit(*s.Strategy, s.Book.Timing()) + s.Book.Timing().Delete
+		return runbook.Do(ctx, &s.Book.Caller, s.Book.Waiting("wait until "+m.Name+" is deleted", limit), runbook.A.Groups.WaitReplaced, in)
 	}, func(ctx workflow.Context, why string) error {
 		return s.control.WaitForOperator(ctx, "reduce group "+m.Group+": "+why)
 	})

@@ -24,13 +24,9 @@ var Signals = append([]string{api.SignalReport, api.SignalNode}, controlSignals.
 
 // Control applies the requests of operators, waits for their decisions and shows them the state.
 type Control struct {
-	Book         *runbook.Runbook
-	Cluster      *Cluster
-	PlanProgress *PlanProgress
-	State        *api.UpgradeState
-	Strategy     *upgradeplan.UpgradeStrategy
-	// PlanOnly says that the run changes nothing, and Continued that it continues an earlier one.
-	PlanOnly, Continued bool
+	*Scope
+	// Continued says that the run continues an earlier one.
+	Continued bool
 	// Replace does the work of ReplaceNode. begun says that a control plane is out of etcd, also after an error.
 	Replace func(ctx workflow.Context, node string, lose live.LossConsent) (out api.ReplaceNodeResult, begun bool, err error)
 	// Unreplaced is the node whose replacement a cancellation has stopped.
@@ -150,7 +146,7 @@ func (c *Control) validate(op string, req api.UpgradeRequest) error {
 			return runbook.Fail(fault.Conflict, "%s does not wait for an approval; this does: %s", req.Node, c.approvalFor.text)
 		}
 	case api.SignalSkipNode:
-		return c.skipper().validate(req.Node)
+		return skipper{c.Scope}.validate(req.Node)
 	case api.SignalReplaceNode:
 		return c.validateReplacement(req.Node)
 	}
@@ -221,7 +217,7 @@ func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest)
 		c.approved = true
 		return "approved: " + c.approvalFor.text, nil
 	case api.SignalSkipNode:
-		return c.skipper().skip(req.Node), nil
+		return skipper{c.Scope}.skip(req.Node), nil
 	case api.SignalReplaceNode:
 		return c.requestReplacement(req.Node, req.Lose), nil
 	}

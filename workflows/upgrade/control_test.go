@@ -15,10 +15,10 @@ func TestApprovalOfAnotherNodeIsRefused(t *testing.T) {
 	node := func(id, name string) *rollingNode {
 		return &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: upgradeplan.RolloutNode{Machine: id, Name: name}}}
 	}
-	c := &Control{
+	c := &Control{Scope: &Scope{
 		Book:         &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return false }}},
 		PlanProgress: &PlanProgress{nodes: []*rollingNode{node("a", "demo-cp-a"), node("b", "demo-cp-b")}},
-	}
+	}}
 	c.approvalFor = approvalStep{machine: "a", text: "shall the work begin on demo-cp-b"}
 	for name, want := range map[string]fault.Kind{"": "", "demo-cp-a": "", "a": "", "demo-cp-b": fault.Conflict, "demo-cp-c": fault.Conflict} {
 		if got := runbook.KindOf(c.validate(api.SignalApprove, api.UpgradeRequest{Node: name})); got != want {
@@ -28,7 +28,7 @@ func TestApprovalOfAnotherNodeIsRefused(t *testing.T) {
 }
 
 func TestApprovalOfAnotherStepIsRefused(t *testing.T) {
-	c := &Control{Book: &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return false }}}, PlanProgress: &PlanProgress{}}
+	c := &Control{Scope: &Scope{Book: &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return false }}}, PlanProgress: &PlanProgress{}}}
 	c.approvalFor = approvalStep{text: "Kubernetes"}
 	for read, want := range map[string]fault.Kind{"Kubernetes": "", "Talos": fault.Conflict, "": fault.Conflict} {
 		if got := runbook.KindOf(c.validate(api.SignalApprove, api.UpgradeRequest{PendingApproval: &read})); got != want {

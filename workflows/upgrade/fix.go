@@ -15,22 +15,22 @@ func (r *rollout) relax(n *rollingNode, in *api.NodeUpgradeInput) {
 		in.Stage = in.Stage.ForNode(n.Group, n.Name)
 		in.Stage.Pinned.TalosVersion, in.Stage.Pinned.Schematic = n.observed.Talos, ""
 	}
-	if r.state.Fix == "" {
+	if r.State.Fix == "" {
 		return
 	}
 	in.Components = upgradeplan.WithPatchRelease(in.Components, n.observed, r.stage)
 	if isBrokenControlPlane(n.observed) {
-		serves := r.serves || len(r.state.Upgraded) > 0
+		serves := r.serves || len(r.State.Upgraded) > 0
 		in.Relaxed = api.RelaxedChecks{
 			Broken: true, Undrained: !serves,
-			More: slices.ContainsFunc(r.planProgress.nodes, func(o *rollingNode) bool {
+			More: slices.ContainsFunc(r.PlanProgress.nodes, func(o *rollingNode) bool {
 				return o != n && o.State == upgradeplan.RolloutPending && isBrokenControlPlane(o.observed)
 			}),
 		}
 	}
 	// New settings have to prove themselves on the first node. A new version reaches the control planes before a broken worker node.
-	if in.Relaxed.More || r.state.Fix == upgradeplan.Reverts || r.stage.RaisesVersions() {
-		in.Strategy.Gates = HeldGates(r.strategy.Gates, r.state)
+	if in.Relaxed.More || r.State.Fix == upgradeplan.Reverts || r.stage.RaisesVersions() {
+		in.Strategy.Gates = HeldGates(r.Strategy.Gates, r.State)
 	}
 }
 

@@ -131,26 +131,26 @@ func (h *Holds) Flush(ctx workflow.Context) bool {
 
 // next decides which nodes start now. It continues the soak of an earlier run, and has that of its own canary recorded.
 func (r *rollout) next(ctx workflow.Context) upgradeplan.RolloutDecision {
-	h, now, to := &r.control.Holds, workflow.Now(ctx), r.planProgress.Plan.Stages[r.planProgress.stage].To
+	h, now, to := &r.control.Holds, workflow.Now(ctx), r.PlanProgress.Plan.Stages[r.PlanProgress.stage].To
 	c := upgradeplan.SoakCase{
-		Recorded: h.soak, Stage: fmt.Sprintf("%s %s %s %s", r.planProgress.work, to.Talos, to.Schematic, to.Kubernetes),
-		Exists: h.soak.Active() && r.cluster.FindObserved(h.soak.Canary).Name != "", IsFix: r.state.Fix != "",
+		Recorded: h.soak, Stage: fmt.Sprintf("%s %s %s %s", r.PlanProgress.work, to.Talos, to.Schematic, to.Kubernetes),
+		Exists: h.soak.Active() && r.Cluster.FindObserved(h.soak.Canary).Name != "", IsFix: r.State.Fix != "",
 	}
-	items, strategy, continues := c.Continue(r.items(), *r.strategy, now)
+	items, strategy, continues := c.Continue(r.items(), *r.Strategy, now)
 	if own, group := upgradeplan.BegunSoak(items, strategy); h.on && !continues && own.Follows(h.soak) {
-		if n := len(r.state.Replaced); n > 0 && (r.planProgress.work == api.WorkReplace || r.replaces(group) && r.planProgress.work != api.WorkKubelet) {
-			own.Canary = r.state.Replaced[n-1]
+		if n := len(r.State.Replaced); n > 0 && (r.PlanProgress.work == api.WorkReplace || r.replaces(group) && r.PlanProgress.work != api.WorkKubelet) {
+			own.Canary = r.State.Replaced[n-1]
 		}
-		own.Stage, own.OfSpec = c.Stage, upgradeplan.StrategyOf(r.cluster.Resolved.Spec).Soak
+		own.Stage, own.OfSpec = c.Stage, upgradeplan.StrategyOf(r.Cluster.Resolved.Spec).Soak
 		h.soak, h.unsaved = own, true
 	}
-	if r.planProgress.work == api.WorkReplace {
-		strategy = poolplan.OneAtATime(strategy, r.cluster.Resolved.InPlace)
+	if r.PlanProgress.work == api.WorkReplace {
+		strategy = poolplan.OneAtATime(strategy, r.Cluster.Resolved.InPlace)
 	}
 	d := upgradeplan.NextNodes(items, strategy, now, func(windows []upgradeplan.Window, from time.Time) (time.Time, bool) {
 		return r.control.calendar.nextWindow(ctx, windows, from)
 	})
-	if r.control.stale && r.planProgress.running() > 0 {
+	if r.control.stale && r.PlanProgress.running() > 0 {
 		d.Start = nil // the run plans again first, when no node is in progress
 	}
 	return d

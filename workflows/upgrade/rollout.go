@@ -30,13 +30,8 @@ type rollingNode struct {
 
 // rollout starts the workflows of nodes, as the strategy allows.
 type rollout struct {
-	book         *runbook.Runbook
-	cluster      *Cluster
-	planProgress *PlanProgress
-	state        *api.UpgradeState
-	strategy     *upgradeplan.UpgradeStrategy
-	control      *Control
-	warnings     *Warnings
+	*Scope
+	control *Control
 	// record records the stage; nil once that is done.
 	record func(workflow.Context) error
 	// proven records the part of the stage that a node has to prove first; nil if there is none left.
@@ -89,12 +84,12 @@ func (r *rollout) run(ctx workflow.Context, stage upgradeplan.Stage, want wire.P
 		if err != nil {
 			return err
 		}
-		r.planProgress.nodes, r.planProgress.work = r.outdated(stage, work, seen), work
+		r.PlanProgress.nodes, r.PlanProgress.work = r.outdated(stage, work, seen), work
 		r.serves = slices.ContainsFunc(seen, func(n upgradeplan.UpgradeNode) bool { return n.NodeReady })
-		if len(r.planProgress.nodes) == 0 {
+		if len(r.PlanProgress.nodes) == 0 {
 			return nil
 		}
-		r.book.SetDetail(ctx, r.planProgress.stepName, "%s on %s", work, phrase.Count(len(r.planProgress.nodes), "node"))
+		r.Book.SetDetail(ctx, r.PlanProgress.stepName, "%s on %s", work, phrase.Count(len(r.PlanProgress.nodes), "node"))
 		if err := r.rolloutNodes(ctx, want, work); err != nil {
 			return err
 		}
@@ -104,15 +99,15 @@ func (r *rollout) run(ctx workflow.Context, stage upgradeplan.Stage, want wire.P
 
 // read reads the nodes that may need some work. A corrective change reads all in any case, to learn whether one serves.
 func (r *rollout) read(ctx workflow.Context, want wire.PinnedStage, work api.NodeWork) ([]upgradeplan.UpgradeNode, error) {
-	groups, targets := r.cluster.ReportingGroups(), func() []wire.UpgradeTarget { return r.cluster.Targets(nil) }
-	if slices.Contains(controlPlaneWork, work) && r.state.Fix == "" {
-		groups, targets = []string{cluster.GroupID(r.book.Ref().Name, cluster.ControlPlaneGroup)}, r.cluster.ControlPlanes
+	groups, targets := r.Cluster.ReportingGroups(), func() []wire.UpgradeTarget { return r.Cluster.Targets(nil) }
+	if slices.Contains(controlPlaneWork, work) && r.State.Fix == "" {
+		groups, targets = []string{cluster.GroupID(r.Book.Ref().Name, cluster.ControlPlaneGroup)}, r.Cluster.ControlPlanes
 	}
-	if err := r.book.AskGroups(ctx, groups); err != nil {
+	if err := r.Book.AskGroups(ctx, groups); err != nil {
 		return nil, err
 	}
 	want = want.ForNode("", "") // the configs of all groups are rendered from the stored stage
-	return r.cluster.observe(ctx, &want, targets())
+	return r.Cluster.observe(ctx, &want, targets())
 }
 
 // controlPlaneWork is the work of a Kubernetes stage that only control planes get, in order.
@@ -123,12 +118,12 @@ const maxRollouts = 5
 
 // outdated are the nodes that still need the work, in order.
 func (r *rollout) outdated(stage upgradeplan.Stage, work api.NodeWork, seen []upgradeplan.UpgradeNode) []*rollingNode {
-	need := slices.DeleteFunc(slices.Clone(upgradeplan.StageNodes(stage, seen, r.cluster.Resolved.Pinned.KubernetesVersion)),
+	need := slices.DeleteFunc(slices.Clone(upgradeplan.StageNodes(stage, seen, r.Cluster.Resolved.Pinned.KubernetesVersion)),
 		func(n upgradeplan.UpgradeNode) bool {
-			return slices.Contains(r.state.Skipped, n.Machine) || slices.Contains(r.state.Lagging, n.Machine) || !needsWork(n, stage, work)
+			return slices.Contains(r.State.Skipped, n.Machine) || slices.Contains(r.State.Lagging, n.Machine) || !needsWork(n, stage, work)
 		})
-	items := upgradeplan.RolloutOrder(stage, need, *r.strategy)
-	if r.state.Fix != "" {
+	items := upgradeplan.RolloutOrder(stage, need, *r.Strategy)
+	if r.State.Fix != "" {
 		upgradeplan.BrokenFirst(items, need)
 	}
 	if r.proven != nil {
@@ -165,10 +160,10 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 	pulls, endPulls := workflow.WithCancel(ctx)
 	defer endPulls()
 	for {
-		r.planProgress.changed = false // later changes are handled in the next iteration
+		r.PlanProgress.changed = false // later changes are handled in the next iteration
 		r.skipReplaced()
 		d := r.next(ctx)
-		running := r.planProgress.running()
+		running := r.PlanProgress.running()
 		switch {
 		case ctx.Err() != nil && running == 0:
 			return ctx.Err()
@@ -176,7 +171,7 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 			// Nodes in progress end at their next safe point.
 		case r.replans(d):
 			return r.control.continueAsNew(ctx)
-		case d.Done && running == 0 && !r.state.Paused:
+		case d.Done && running == 0 && !r.State.Paused:
 			r.control.showWait(ctx, "", time.Time{})
 			return nil
 		case d.Stop != "" && running == 0:
@@ -186,7 +181,7 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 			continue
 		case r.newRunDue(ctx) && running == 0:
 			return r.control.continueAsNew(ctx)
-		case !r.state.Paused && !r.newRunDue(ctx):
+		case !r.State.Paused && !r.newRunDue(ctx):
 			unrecorded := r.record != nil
 			if err := r.beginNodes(ctx, d.Start, want, work); err != nil || unrecorded && r.record == nil {
 				return err // once the stage is recorded, the nodes are read again: the wait may have taken days
@@ -203,7 +198,7 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 // replans reports whether the rollout would start a node with a plan from before a replacement. Until then it keeps its soak. Since
 // that node is left, the next run has this stage, too, and does what ends it.
 func (r *rollout) replans(d upgradeplan.RolloutDecision) bool {
-	return r.control.stale && !r.state.Paused && len(d.Start) > 0
+	return r.control.stale && !r.State.Paused && len(d.Start) > 0
 }
 
 // skipReplaced skips the nodes that the upgrade has replaced on request.
@@ -211,8 +206,8 @@ func (r *rollout) skipReplaced() {
 	if !r.control.stale {
 		return
 	}
-	targets := r.cluster.Targets(nil)
-	for _, n := range r.planProgress.nodes {
+	targets := r.Cluster.Targets(nil)
+	for _, n := range r.PlanProgress.nodes {
 		if n.State == upgradeplan.RolloutPending && !slices.ContainsFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == n.Machine }) {
 			n.State, n.Note = upgradeplan.RolloutSkipped, noteDeleted
 		}
@@ -224,7 +219,7 @@ const noteDeleted = "its machine is deleted"
 // items are the nodes of the rollout, for its decisions.
 func (r *rollout) items() []upgradeplan.RolloutNode {
 	var items []upgradeplan.RolloutNode
-	for _, n := range r.planProgress.nodes {
+	for _, n := range r.PlanProgress.nodes {
 		items = append(items, n.RolloutNode)
 	}
 	return items
@@ -232,16 +227,16 @@ func (r *rollout) items() []upgradeplan.RolloutNode {
 
 // replaces reports whether the nodes of a group get new machines instead of an upgrade in place.
 func (r *rollout) replaces(group string) bool {
-	return slices.ContainsFunc(r.strategy.Groups, func(g upgradeplan.GroupStrategy) bool { return g.Group == group && g.Surge > 0 })
+	return slices.ContainsFunc(r.Strategy.Groups, func(g upgradeplan.GroupStrategy) bool { return g.Group == group && g.Surge > 0 })
 }
 
 // sleepUntil waits until the given time, or until something changes.
 func (r *rollout) sleepUntil(ctx, detached workflow.Context, at time.Time) error {
-	happened := func() bool { return r.planProgress.changed || ctx.Err() != nil }
+	happened := func() bool { return r.PlanProgress.changed || ctx.Err() != nil }
 	if ctx.Err() != nil {
 		// Cancelled: only wait for the nodes in progress.
-		running := r.planProgress.running()
-		return workflow.Await(detached, func() bool { return running == 0 || r.planProgress.running() < running })
+		running := r.PlanProgress.running()
+		return workflow.Await(detached, func() bool { return running == 0 || r.PlanProgress.running() < running })
 	}
 	if left := at.Sub(workflow.Now(ctx)); left > 0 {
 		_, err := runbook.Await(ctx, left, "the next node may start", happened)
@@ -266,20 +261,20 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 			return err
 		}
 		if len(ids) > 0 {
-			r.planProgress.changed = true // a pause may have begun meanwhile, or the window closed
+			r.PlanProgress.changed = true // a pause may have begun meanwhile, or the window closed
 			return nil
 		}
 	}
-	targets := r.cluster.Targets(nil)
+	targets := r.Cluster.Targets(nil)
 	for _, id := range ids {
-		n := r.planProgress.findNode(id)
-		if what := aboutNode(work, n); r.strategy.Approve == upgradeplan.ApproveNode && !slices.Contains(r.state.Approved, what.key) {
+		n := r.PlanProgress.findNode(id)
+		if what := aboutNode(work, n); r.Strategy.Approve == upgradeplan.ApproveNode && !slices.Contains(r.State.Approved, what.key) {
 			// The wait also ends when another node is done: then the strategy may allow other nodes.
-			running := r.planProgress.running()
+			running := r.PlanProgress.running()
 			err := r.control.awaitApproval(ctx, what, func() bool {
-				return n.State != upgradeplan.RolloutPending || r.planProgress.running() < running || r.control.stale
+				return n.State != upgradeplan.RolloutPending || r.PlanProgress.running() < running || r.control.stale
 			})
-			r.planProgress.changed = true
+			r.PlanProgress.changed = true
 			return ignoreCancel(err)
 		}
 		if r.record != nil {
@@ -288,7 +283,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 		at := slices.IndexFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == id })
 		if at < 0 {
 			n.State, n.Note = upgradeplan.RolloutSkipped, noteDeleted
-			r.planProgress.changed = true
+			r.PlanProgress.changed = true
 			continue
 		}
 		does := work
@@ -297,10 +292,10 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 			does = api.WorkReplace
 		}
 		r.start(ctx, n, api.NodeUpgradeInput{
-			Ref: r.book.Ref(), Target: targets[at], Work: does, Stage: want, Seen: n.observed, ControlPlanes: r.cluster.ControlPlanes(),
-			Strategy: *r.strategy, CloudContext: r.book.CloudContext, Roll: cluster.LifecycleID(r.book.Ref().Name),
+			Ref: r.Book.Ref(), Target: targets[at], Work: does, Stage: want, Seen: n.observed, ControlPlanes: r.Cluster.ControlPlanes(),
+			Strategy: *r.Strategy, CloudContext: r.Book.CloudContext, Roll: cluster.LifecycleID(r.Book.Ref().Name),
 			Components: upgradeplan.ComponentVersions(n.observed, string(work), want.Pinned.KubernetesVersion), Last: r.isLastControlPlane(n),
-			InPlace: work == api.WorkReplace && slices.Contains(r.cluster.Resolved.InPlace, n.Group), Lose: r.cluster.Lose,
+			InPlace: work == api.WorkReplace && slices.Contains(r.Cluster.Resolved.InPlace, n.Group), Lose: r.Cluster.Lose,
 		})
 	}
 	return nil
@@ -308,7 +303,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 
 // isLastControlPlane reports whether a node is the only one of several control planes that lacks the work.
 func (r *rollout) isLastControlPlane(n *rollingNode) bool {
-	return n.Role == cluster.RoleControlPlane && len(r.cluster.ControlPlanes()) > 1 && !slices.ContainsFunc(r.planProgress.nodes, func(o *rollingNode) bool {
+	return n.Role == cluster.RoleControlPlane && len(r.Cluster.ControlPlanes()) > 1 && !slices.ContainsFunc(r.PlanProgress.nodes, func(o *rollingNode) bool {
 		return o != n && o.Role == n.Role && o.State != upgradeplan.RolloutDone && o.State != upgradeplan.RolloutSkipped
 	})
 }
@@ -317,9 +312,9 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 	r.relax(n, &in)
 	nodeCtx, stop := workflow.WithCancel(ctx)
 	n.State, n.Began, n.Note, n.Blocked, n.stop = upgradeplan.RolloutRunning, workflow.Now(ctx), "", false, stop
-	n.Workflow = cluster.NodeWorkID(r.book.Ref().Name, n.Name)
+	n.Workflow = cluster.NodeWorkID(r.Book.Ref().Name, n.Name)
 	workflow.GoNamed(nodeCtx, "node "+n.Name, func(ctx workflow.Context) {
-		out, err := RunNode(ctx, &r.book.Caller, r.disruptionOf(n), n.Workflow, in)
+		out, err := RunNode(ctx, &r.Book.Caller, r.disruptionOf(n), n.Workflow, in)
 		detached, cancel := workflow.NewDisconnectedContext(ctx)
 		defer cancel()
 		n.Ended, n.Blocked, n.stop = workflow.Now(detached), false, nil
@@ -338,23 +333,23 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 			n.observed.Working = out.Working
 		default:
 			n.State, n.Note = upgradeplan.RolloutDone, out.Note
-			r.warnings.AddDrain(n.Name, out.Note)
-			r.upgraded(n, runbook.CurrentName(r.book, out.By))
-			*r.advanced = noteFinished(r.state, r.stage, r.planProgress.work, n.Machine) || *r.advanced
+			r.Warnings.AddDrain(n.Name, out.Note)
+			r.upgraded(n, runbook.CurrentName(r.Book, out.By))
+			*r.advanced = noteFinished(r.State, r.stage, r.PlanProgress.work, n.Machine) || *r.advanced
 		}
-		r.planProgress.changed = true
+		r.PlanProgress.changed = true
 		r.control.Page(detached)
 	})
 }
 
 // upgraded counts a node once, also if its machine was replaced.
 func (r *rollout) upgraded(n *rollingNode, by string) {
-	r.state.ChangedNodes.Note(api.NodeChangeOf(r.stage.Kind), n.Machine)
-	if !slices.Contains(r.state.Upgraded, n.Machine) && !slices.Contains(r.state.Replaced, n.Name) {
-		r.state.Upgraded = append(r.state.Upgraded, n.Machine)
+	r.State.ChangedNodes.Note(api.NodeChangeOf(r.stage.Kind), n.Machine)
+	if !slices.Contains(r.State.Upgraded, n.Machine) && !slices.Contains(r.State.Replaced, n.Name) {
+		r.State.Upgraded = append(r.State.Upgraded, n.Machine)
 	}
-	if by != "" && !slices.Contains(r.state.Replaced, by) {
-		r.state.Replaced = append(r.state.Replaced, by)
+	if by != "" && !slices.Contains(r.State.Replaced, by) {
+		r.State.Replaced = append(r.State.Replaced, by)
 	}
 }
 
@@ -369,7 +364,7 @@ const (
 
 // historyFull reports whether the history is so long that the workflow should continue as new.
 func (r *rollout) historyFull(ctx workflow.Context) bool {
-	limit, info := r.book.Timing().HistoryLimit, workflow.GetInfo(ctx)
+	limit, info := r.Book.Timing().HistoryLimit, workflow.GetInfo(ctx)
 	if limit > 0 && info.GetCurrentHistoryLength() > 10*limit {
 		return true
 	}

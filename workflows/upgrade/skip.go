@@ -12,16 +12,7 @@ import (
 )
 
 // skipper takes nodes out of an upgrade at the request of an operator.
-type skipper struct {
-	clusterName  string
-	cluster      *Cluster
-	planProgress *PlanProgress
-	state        *api.UpgradeState
-}
-
-func (c *Control) skipper() skipper {
-	return skipper{clusterName: c.Book.Ref().Name, cluster: c.Cluster, planProgress: c.PlanProgress, state: c.State}
-}
+type skipper struct{ *Scope }
 
 // validate returns the reason why a node cannot be skipped now.
 func (s skipper) validate(name string) error {
@@ -31,10 +22,10 @@ func (s skipper) validate(name string) error {
 	if err := s.validateOlderAPI(name); err != nil {
 		return err
 	}
-	if n := s.planProgress.findNode(name); n != nil {
+	if n := s.PlanProgress.findNode(name); n != nil {
 		switch n.State {
 		case upgradeplan.RolloutDone:
-			if s.planProgress.isLastWork() {
+			if s.PlanProgress.isLastWork() {
 				return runbook.Fail(fault.Conflict, "%s is already upgraded", n.Name)
 			}
 		case upgradeplan.RolloutSkipped:
@@ -47,11 +38,11 @@ func (s skipper) validate(name string) error {
 		}
 		return nil
 	}
-	if len(s.cluster.Observed) == 0 {
-		return runbook.Fail(fault.Conflict, "the nodes of %s are not known yet; try again in a moment", s.clusterName)
+	if len(s.Cluster.Observed) == 0 {
+		return runbook.Fail(fault.Conflict, "the nodes of %s are not known yet; try again in a moment", s.Book.Ref().Name)
 	}
-	if id, _ := s.cluster.identify(name); id == "" {
-		return runbook.Fail(fault.Invalid, "node: cluster %s has no node %q", s.clusterName, name)
+	if id, _ := s.Cluster.identify(name); id == "" {
+		return runbook.Fail(fault.Invalid, "node: cluster %s has no node %q", s.Book.Ref().Name, name)
 	}
 	return nil
 }
@@ -59,13 +50,13 @@ func (s skipper) validate(name string) error {
 // validateOlderAPI refuses to skip a control plane whose API server would stay older than the
 // kubelets.
 func (s skipper) validateOlderAPI(name string) error {
-	n := s.cluster.FindObserved(name)
+	n := s.Cluster.FindObserved(name)
 	if n.Role != cluster.RoleControlPlane {
 		return nil
 	}
-	for at := s.planProgress.Done; at < len(s.planProgress.Plan.Stages); at++ {
-		stage := s.planProgress.Plan.Stages[at].Stage
-		if stage.Kind != upgradeplan.StageKubernetes || at == s.planProgress.stage && s.planProgress.work == api.WorkKubelet {
+	for at := s.PlanProgress.Done; at < len(s.PlanProgress.Plan.Stages); at++ {
+		stage := s.PlanProgress.Plan.Stages[at].Stage
+		if stage.Kind != upgradeplan.StageKubernetes || at == s.PlanProgress.stage && s.PlanProgress.work == api.WorkKubelet {
 			continue
 		}
 		if upgradeplan.ComponentOutdated(n, upgradeplan.ComponentAPIServer, stage.To.Kubernetes) {
@@ -78,8 +69,8 @@ func (s skipper) validateOlderAPI(name string) error {
 
 // skip skips a node, in the current and all later stages.
 func (s skipper) skip(name string) string {
-	id, _ := s.cluster.identify(name)
-	if n := s.planProgress.findNode(name); n != nil {
+	id, _ := s.Cluster.identify(name)
+	if n := s.PlanProgress.findNode(name); n != nil {
 		id = n.Machine
 		switch n.State {
 		case upgradeplan.RolloutRunning:
@@ -89,8 +80,8 @@ func (s skipper) skip(name string) string {
 			n.State = upgradeplan.RolloutSkipped
 		}
 	}
-	if !slices.Contains(s.state.Skipped, id) {
-		s.state.Skipped = append(s.state.Skipped, id)
+	if !slices.Contains(s.State.Skipped, id) {
+		s.State.Skipped = append(s.State.Skipped, id)
 	}
-	return s.cluster.NameOf(id) + " is skipped and keeps its system"
+	return s.Cluster.NameOf(id) + " is skipped and keeps its system"
 }

@@ -20,15 +20,22 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// Stages brings the cluster from one supported state to the next, and records each.
-type Stages struct {
+// Scope is what all parts of a change share.
+type Scope struct {
 	Book         *runbook.Runbook
 	Cluster      *Cluster
 	PlanProgress *PlanProgress
 	State        *api.UpgradeState
 	Strategy     *upgradeplan.UpgradeStrategy
-	Control      *Control
-	Warnings     *Warnings
+	Warnings     Warnings
+	// PlanOnly says that the run changes nothing. It collects refusals to the end of the plan.
+	PlanOnly bool
+}
+
+// Stages brings the cluster from one supported state to the next, and records each.
+type Stages struct {
+	*Scope
+	Control *Control
 	// ApplyObjects brings the Kubernetes objects from an earlier spec to the one that was just recorded.
 	ApplyObjects func(ctx workflow.Context, before cluster.Spec) error
 
@@ -78,10 +85,7 @@ func (s *Stages) Run(ctx workflow.Context, stage upgradeplan.Stage, want wire.Pi
 
 // newRollout returns the rollout for one kind of work.
 func (s *Stages) newRollout() *rollout {
-	return &rollout{
-		book: s.Book, cluster: s.Cluster, planProgress: s.PlanProgress, state: s.State, strategy: s.Strategy, control: s.Control, warnings: s.Warnings,
-		advanced: &s.advanced,
-	}
+	return &rollout{Scope: s.Scope, control: s.Control, advanced: &s.advanced}
 }
 
 // AwaitStart waits for the approval of a stage, for a maintenance window, and for the end of a pause.

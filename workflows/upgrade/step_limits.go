@@ -18,10 +18,10 @@ func (c *Control) Disruption(key, text string) *runbook.Disruption {
 
 // disruptionOf is the work on a node, which is approved by itself or with its stage.
 func (r *rollout) disruptionOf(n *rollingNode) *runbook.Disruption {
-	if r.strategy.Approve == upgradeplan.ApproveNode {
-		return stepLimits{r.control, aboutNode(r.planProgress.work, n)}.disruption()
+	if r.Strategy.Approve == upgradeplan.ApproveNode {
+		return stepLimits{r.control, aboutNode(r.PlanProgress.work, n)}.disruption()
 	}
-	return stepLimits{r.control, aboutStage(r.planProgress.Plan.Stages[r.planProgress.stage].Stage)}.disruption()
+	return stepLimits{r.control, aboutStage(r.PlanProgress.Plan.Stages[r.PlanProgress.stage].Stage)}.disruption()
 }
 
 // disruption is the work of UpgradeNode, which RunNode has admitted. A node in progress is finished.

@@ -33,6 +33,6 @@ func (s *Stages) afterTrial(record func(workflow.Context) error) func(workflow.C
 
 // isProven reports whether nodes have shown all that they have to before new machines get the stage.
 func (r *rollout) isProven() bool {
-	return r.proven != nil && r.planProgress.running() == 0 && len(upgradeplan.Untried(r.items())) == 0 &&
-		slices.ContainsFunc(r.planProgress.nodes, func(n *rollingNode) bool { return n.State == upgradeplan.RolloutDone })
+	return r.proven != nil && r.PlanProgress.running() == 0 && len(upgradeplan.Untried(r.items())) == 0 &&
+		slices.ContainsFunc(r.PlanProgress.nodes, func(n *rollingNode) bool { return n.State == upgradeplan.RolloutDone })
 }
