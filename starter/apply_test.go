@@ -239,6 +239,7 @@ func TestApplyNeedsTheSizesOfGroups(t *testing.T) {
 	s.ichor(t, "plan", "-f", file).wants(t, report.ExitOK, "The numbers of machines are not known: read the size of group demo/general")
 	edit(t, file, "max: 6", "max: 5")
 	s.ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, report.ExitUnavailable, "read the size of group demo/general", "nothing was changed")
+	s.ichor(t, "upgrade", "demo", "-f", file, "--yes", "--detach").wants(t, report.ExitUnavailable, "read the size of group demo/general")
 	if l, err := runs.DescribeRun(t.Context(), s.client, "demo"); err != nil || l != nil {
 		t.Errorf("there is a run: %+v, %v", l, err)
 	}

@@ -38,11 +38,9 @@ func deleteKeptVolumes(ctx context.Context, a *cli.App, name, uid string, yes bo
 	if err := a.Runs.FollowRun(ctx, via, started.Run, &result); err != nil {
 		return err
 	}
-	if a.IsJSON() {
-		return a.PrintResult(result)
+	if err := a.PrintOutcome(result, fmt.Sprintf("%s (%s)", result.Message, phrase.Count(result.Resources, "volume"))); err != nil || a.IsJSON() {
+		return err
 	}
-	fmt.Fprintln(a.Out)
-	show.PrintMessage(a.Out, fmt.Sprintf("%s (%s)", result.Message, phrase.Count(result.Resources, "volume")))
 	show.PrintKept(a.Out, result, time.Now())
 	return nil
 }

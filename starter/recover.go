@@ -1,19 +1,14 @@
 package starter
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/backupfind"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
-	"github.com/ichor-project/ichor/starter/changecmd"
 	"github.com/ichor-project/ichor/starter/cli"
-	"github.com/ichor-project/ichor/starter/show"
-	"github.com/ichor-project/ichor/workflows/api"
 )
 
 func newRecover(a *cli.App) *cobra.Command {
@@ -94,20 +89,4 @@ func passRecordedCredentials(ctx context.Context, a *cli.App, name, from string)
 		return nil
 	}
 	return a.Config.Local.PassCredentials(ctx, a.Err, cli.SpecNeeds(a.Store.RecordReader(ctx, name)().Spec, from))
-}
-
-// followRecovery follows a run of RecoverCluster and prints its result.
-func followRecovery(ctx context.Context, a *cli.App, run ops.Run) error {
-	name := run.Cluster
-	var out api.RecoverResult
-	if err := a.Runs.FollowRun(ctx, a.Runs.Operations(), run, &out); err != nil {
-		return err
-	}
-	if a.IsJSON() {
-		return cmp.Or(a.PrintResult(out), changecmd.MissingNodesError(name, out.Missing), changecmd.AddonsError(name, out.FailedAddons()))
-	}
-	fmt.Fprintln(a.Out)
-	show.PrintMessage(a.Out, out.Message)
-	show.PrintRefusals(a.Out, "Warnings", out.Warnings())
-	return cmp.Or(changecmd.MissingNodesError(name, out.Missing), changecmd.AddonsError(name, out.FailedAddons()))
 }

@@ -3,15 +3,14 @@ package starter
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/starter/changecmd"
 	"github.com/ichor-project/ichor/starter/cli"
-	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -62,27 +61,12 @@ func repair[R any](ctx context.Context, a *cli.App, start ops.Typed[R, ops.Start
 	case detach:
 		return a.Started(started.Run.Cluster, started.Run.RunID)
 	case started.Run.Type == api.TypeRecoverCluster:
-		return followRecovery(ctx, a, started.Run)
-	case started.Run.Replacing != "":
-		var out api.ReplaceNodeResult
-		if err := a.Runs.FollowRun(ctx, a.Runs.Operations(), started.Run, &out); err != nil {
-			return err
-		}
-		return printRepaired(a.Terminal, out, out.Message)
+		return changecmd.Follow(ctx, a, a.Runs.Operations(), started.Run)
 	}
 	var out map[string]any // as the run says it
 	if err := a.Runs.FollowRun(ctx, a.Runs.Operations(), started.Run, &out); err != nil {
 		return err
 	}
 	message, _ := out["message"].(string) // every result has one
-	return printRepaired(a.Terminal, out, message)
-}
-
-func printRepaired(ui *cli.Terminal, result any, message string) error {
-	if ui.IsJSON() {
-		return ui.PrintResult(result)
-	}
-	fmt.Fprintln(ui.Out)
-	show.PrintMessage(ui.Out, message)
-	return nil
+	return a.PrintOutcome(out, message)
 }

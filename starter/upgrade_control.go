@@ -3,7 +3,6 @@ package starter
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,7 +11,6 @@ import (
 	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/starter/cli"
-	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/starter/sourcecmd"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -153,10 +151,5 @@ func printCanceled(ui *cli.Terminal, text string, err error) error {
 	if err != nil {
 		return err
 	}
-	if ui.IsJSON() {
-		return ui.PrintResult(map[string]string{"message": text})
-	}
-	fmt.Fprintln(ui.Out)
-	show.PrintMessage(ui.Out, text)
-	return nil
+	return ui.PrintOutcome(map[string]string{"message": text}, text)
 }

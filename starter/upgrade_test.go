@@ -199,6 +199,9 @@ func (s *temporalServer) sendsTheUpgrade(t *testing.T, file string) {
 	if in.TalosVersion != "v1.14.1" || in.KubernetesVersion != "v1.37.0" || !cmp.Equal(in.Extensions, []string{"a/b", "c/d"}) || in.PlanOnly {
 		t.Errorf("the change: %+v", in.UpgradeChange)
 	}
+	if in.From == "" {
+		t.Error("the consent is not bound to the recorded spec")
+	}
 	want := upgradeplan.UpgradeStrategy{
 		MaxUnavailable: "2", Canary: true, Soak: cluster.Duration(5 * time.Minute),
 		Gates: []upgradeplan.Gate{{Name: "shop", URL: "https://shop.example/healthz"}},

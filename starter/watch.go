@@ -1,8 +1,6 @@
 package starter
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -13,8 +11,6 @@ import (
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/starter/changecmd"
 	"github.com/ichor-project/ichor/starter/cli"
-	"github.com/ichor-project/ichor/starter/show"
-	"github.com/ichor-project/ichor/workflows/api"
 )
 
 func newWatch(a *cli.App) *cobra.Command {
@@ -42,41 +38,7 @@ cluster's status. For a node group it behaves like ichor scale --wait.`,
 				fmt.Fprintln(a.Err, "No operation is running on this cluster.")
 				return printState(ctx, a, name)
 			}
-			return watchCluster(ctx, a, name, l)
+			return changecmd.Follow(ctx, a, a.Runs.Operations(), ops.Run{Cluster: name, Type: l.Type, RunID: l.RunID})
 		},
 	}
-}
-
-// watchCluster follows a run that another command started.
-func watchCluster(ctx context.Context, a *cli.App, name string, l *runs.Lifecycle) error {
-	via, run := a.Runs.Operations(), ops.Run{Cluster: name, Type: l.Type, RunID: l.RunID}
-	if l.Type == api.TypeProvisionCluster {
-		var r api.ProvisionResult
-		if err := a.Runs.FollowRun(ctx, via, run, &r); err != nil {
-			return err
-		}
-		return cmp.Or(changecmd.PrintProvisioned(a.Terminal, name, r, r.Warnings()), changecmd.MissingNodesError(name, r.Missing),
-			changecmd.AddonsError(name, r.FailedAddons()))
-	}
-	if l.Type == api.TypeApplyCluster {
-		return changecmd.FollowApply(ctx, a, via, name, l.RunID)
-	}
-	if l.Type == api.TypeRecoverCluster {
-		return followRecovery(ctx, a, run)
-	}
-	if l.Type == api.TypeRollingUpgrade {
-		return changecmd.FollowUpgrade(ctx, a, via, name, l.RunID)
-	}
-	var r struct {
-		Message string `json:"message"`
-	}
-	if err := a.Runs.FollowRun(ctx, via, run, &r); err != nil {
-		return err
-	}
-	if a.IsJSON() {
-		return a.PrintResult(r)
-	}
-	fmt.Fprintln(a.Out)
-	show.PrintMessage(a.Out, r.Message)
-	return nil
 }

@@ -5,18 +5,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
-	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
-	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/model/preview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops"
@@ -58,87 +53,94 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 		Args: cobra.NoArgs,
 	}
 	file := cli.FileFlag(c)
-	var u changeFlags
-	c.Flags().BoolVar(&u.detach, "detach", false, "start the operation and return")
-	c.Flags().BoolVarP(&u.yes, "yes", "y", false, "skip confirmation; required without a terminal")
-	planFile := c.Flags().String("plan", "", "apply a plan saved from ichor plan -o json, without confirmation")
+	var u applyFlags
+	u.add(c)
+	c.Flags().StringVar(&u.planFile, "plan", "", "apply a plan saved from ichor plan -o json, without confirmation")
 	c.Flags().BoolVar(&u.reapply, "reapply", false, "apply all manifests, addons and Secrets again, overwriting changes in the cluster")
-	prune := c.Flags().Bool("prune", false, "delete objects that were removed from the manifests")
-	fingerprints := c.Flags().StringSlice("fingerprint", nil, "NAME=FINGERPRINT of a machine in the pool, as its console shows it; repeatable")
-	u.AddStrategyFlags(c)
+	c.Flags().BoolVar(&u.prune, "prune", false, "delete objects that were removed from the manifests")
+	c.Flags().StringSliceVar(&u.fingerprints, "fingerprint", nil, "NAME=FINGERPRINT of a machine in the pool, as its console shows it; repeatable")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		a.StrategyWords = plancmd.TypedStrategy(cmd)
-		return u.applyFile(cmd.Context(), a, *file, *planFile, *prune, *fingerprints)
+		return u.applyFile(cmd.Context(), a, *file)
 	}
 	return c
 }
 
+// changeFlags are the flags that ichor apply and ichor upgrade share.
+type changeFlags struct {
+	detach, yes bool
+	plancmd.StrategyFlags
+}
+
+func (u *changeFlags) add(c *cobra.Command) {
+	c.Flags().BoolVar(&u.detach, "detach", false, "start the operation and return")
+	c.Flags().BoolVarP(&u.yes, "yes", "y", false, "skip confirmation; required without a terminal")
+	u.AddStrategyFlags(c)
+}
+
+// applyFlags are the flags of ichor apply.
+type applyFlags struct {
+	changeFlags
+	planFile       string
+	reapply, prune bool
+	fingerprints   []string
+}
+
 // applyFile plans the spec in a file, gets the confirmation and applies it.
-func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile string, prune bool, fingerprints []string) error {
-	l, err := a.LoadSpec(ctx, file)
-	if err == nil {
-		err = machinecmd.TrustFor(ctx, a.Store, l, fingerprints)
+func (u *applyFlags) applyFile(ctx context.Context, a *cli.App, file string) (err error) {
+	c := applying{&change{app: a, yes: u.yes || u.planFile != ""}}
+	if c.file, err = a.LoadSpec(ctx, file); err == nil {
+		err = machinecmd.TrustFor(ctx, a.Store, c.file, u.fingerprints)
 	}
 	if err != nil {
 		return err
 	}
-	in := api.UpgradeInput{Cluster: l.Cluster.Metadata.Name, Removals: api.Removals{Prune: prune}}
-	strategy, err := u.Strategy(a, l.Cluster.Spec, a.Store.RecordReader(ctx, in.Cluster))
+	c.input = api.UpgradeInput{Cluster: c.file.Cluster.Metadata.Name, Removals: api.Removals{Prune: u.prune}}
+	strategy, err := u.Strategy(a, c.file.Cluster.Spec, a.Store.RecordReader(ctx, c.input.Cluster))
 	if err != nil {
 		return err
 	}
-	in.SetStrategy(strategy)
+	c.input.SetStrategy(strategy)
 	a.SpecFile, a.IsStrategy = file, false
-	var reviewed plancmd.Plan
-	if planFile != "" {
-		if reviewed, err = plancmd.ReadPlan(planFile); err != nil {
+	if u.planFile != "" {
+		if c.reviewed, err = plancmd.ReadPlan(u.planFile); err != nil {
 			return err
 		}
-		u.yes = true
 	}
-	st, err := a.Store.OpenStoreToWrite(ctx)
-	if err != nil {
+	if c.store, err = a.Store.OpenStoreToWrite(ctx); err != nil {
 		return err
 	}
-	defer func() { _ = st.Close() }() // nothing is buffered
-	rec, err := recordToChange(ctx, a, st, &l)
-	if err != nil {
+	defer func() { _ = c.store.Close() }() // nothing is buffered
+	if c.record, err = recordToChange(ctx, a, c.store, &c.file); err != nil {
 		return err
 	}
-	if err := a.Config.Local.PassCredentialsToPlan(ctx, a.Err, cli.SpecNeeds(l.Cluster.Spec)); err != nil {
+	needs := cli.SpecNeeds(c.file.Cluster.Spec)
+	if err := a.Config.Local.PassCredentialsToPlan(ctx, a.Err, needs); err != nil {
 		return err
 	}
-	t, err := a.Temporal.Dial(ctx)
-	if err != nil {
+	if c.temporal, err = a.Temporal.Dial(ctx); err != nil {
 		return err
 	}
-	defer t.Close()
-	if err := a.Queue.RequireUpdatedWorkers(ctx, t); err != nil {
+	defer c.temporal.Close()
+	if err := a.Queue.RequireUpdatedWorkers(ctx, c.temporal); err != nil {
 		return err
 	}
-	if done, err := u.applyLabels(ctx, a, t, st, rec, l, reviewed, prune); done || err != nil {
-		return err
+	if !u.reapply {
+		if done, err := c.applyLabels(ctx); done || err != nil {
+			return err
+		}
 	}
-	if _, err := checkIdle(ctx, a.Runs, t, in.Cluster); err != nil {
-		return err
-	}
-	p, err := agree(ctx, a, t, l, reviewed, u.yes, in.Prune)
-	if err == nil && p.Supersedes != "" {
-		rec, p, err = u.takeOver(ctx, a, t, st, rec, l, p, in.Prune, planFile != "")
+	p, err := c.agree(ctx, c)
+	if err == nil {
+		err = c.secureStore(ctx, p)
 	}
 	if err == nil {
-		err = u.secureStore(ctx, a, st, p)
-	}
-	if err == nil {
-		err = a.Config.Local.PassCredentials(ctx, a.Err, cli.SpecNeeds(l.Cluster.Spec))
+		err = a.Config.Local.PassCredentials(ctx, a.Err, needs)
 	}
 	if err != nil {
 		return err
 	}
-	in.Shrink, in.Prune = p.Removals.Has(preview.AboveMax), in.Prune && len(p.Removed) > 0
-	u.configs = p.Configs
-	in.From = rec.SpecDigest // the agreement is to a change of this record
-	return u.applyCluster(ctx, a, t, st, rec, l, in)
+	return c.start(ctx, p, u.reapply, u.detach)
 }
 
 // recordToChange returns the record of a spec's cluster, which is empty for a new one. It refuses a spec that the cluster cannot take now.
@@ -155,114 +157,70 @@ func recordToChange(ctx context.Context, a *cli.App, st *store.Store, l *cli.Loa
 	return rec, refuseChange(ctx, a, st, l)
 }
 
-// secureStore orders the mirror that a confirmed plan names. Before a creation, it asks a person for what the store still lacks to outlive its machine.
-func (u *changeFlags) secureStore(ctx context.Context, a *cli.App, st *store.Store, p plancmd.Plan) error {
-	if err := p.OrderMirror(ctx, st); err != nil || p.Exists != "" || u.yes {
-		return err
-	}
-	return cli.PrepareForLoss(ctx, a, st)
-}
+// applying is the planner of ichor apply.
+type applying struct{ *change }
 
-// takeOver ends the run that a confirmed plan supersedes, and returns the record and the plan after that. All questions come before the
-// cancellation, and again only if the plan has grown.
-func (u *changeFlags) takeOver(
-	ctx context.Context, a *cli.App, t client.Client, st *store.Store, rec cluster.Record, l cli.Loaded, confirmed plancmd.Plan, prune, isReviewed bool,
-) (cluster.Record, plancmd.Plan, error) {
-	if _, err := u.consent(a, rec, &l); err != nil {
-		return rec, confirmed, err
-	}
-	if err := supersede(ctx, a.Runs, t, confirmed); err != nil {
-		return rec, confirmed, err
-	}
-	rec, _, err := st.Record(ctx, confirmed.Cluster)
-	if err != nil {
-		return rec, confirmed, err
-	}
-	p, err := planToApply(ctx, a, t, l)
-	switch {
-	case err != nil:
-	case p.Running != nil:
-		err = a.Queue.Locked(ctx, t, p.Cluster, p.Running.RunID)
-	case p.Refusal() == nil && !p.Exceeds(confirmed):
-		u.yes = true
-	case isReviewed:
-		err = fault.New(fault.Conflict, "apply the plan for cluster "+p.Cluster, plancmd.StalePlan)
-	default:
-		fmt.Fprintln(a.Err, "The earlier run has ended, and the plan has changed.")
-		err = confirmPlan(a.Terminal, p, u.yes, prune)
-	}
-	if err != nil {
-		err = fmt.Errorf("run %s has ended, and the spec is not applied: %w", confirmed.Supersedes, err)
-	}
-	return rec, p, err
-}
-
-// planToApply returns what a spec creates, changes and puts right. It fails if that is not known, or if a run is in the way.
-func planToApply(ctx context.Context, a *cli.App, t client.Client, l cli.Loaded) (plancmd.Plan, error) {
-	p, err := plancmd.PlanSpec(ctx, a, l, plancmd.Via{Connected: t})
-	switch {
-	case err != nil:
+// plan returns what the spec creates, changes and corrects.
+func (c applying) plan(ctx context.Context) (plancmd.Plan, error) {
+	p, err := plancmd.PlanSpec(ctx, c.app, c.file, plancmd.Via{Connected: c.temporal})
+	if err != nil || p.Unread != nil || !p.ChangesReadyCluster() || p.Running != nil && p.Supersedes == "" {
 		return p, err
-	case p.Unread != nil:
-		return p, fmt.Errorf("%w; nothing was changed, run the command again", p.Unread)
-	case !p.ChangesReadyCluster():
-		return p, nil
-	case p.Running != nil && p.Supersedes == "":
-		return p, a.Queue.Locked(ctx, t, p.Cluster, p.Running.RunID)
 	}
-	if err = p.CompareCluster(ctx, a, t); err == nil && (len(p.Rendered) > 0 || p.Wanted.Spec.Cloud.HasPool() && p.ReplacesMachines()) {
+	if err = p.CompareCluster(ctx, c.app, c.temporal); err == nil && (len(p.Rendered) > 0 || p.Wanted.Spec.Cloud.HasPool() && p.ReplacesMachines()) {
 		// For its dry run, and for the free machines of a pool. Without a dry run the plan says that it has rendered.
-		_, _ = p.PlanByWorker(ctx, a, t, l, upgradeplan.StrategyOverride{})
+		_, _ = p.PlanByWorker(ctx, c.app, c.temporal, c.file, api.UpgradeInput{Cluster: p.Cluster})
 	}
 	return p, err
 }
 
-// agree shows what a spec creates or changes, and asks whether to do it. It returns an error if that is
-// not possible or not wanted, or if it is not the reviewed plan. Without a digest there is no such plan.
-func agree(ctx context.Context, a *cli.App, t client.Client, l cli.Loaded, reviewed plancmd.Plan, yes, prune bool) (plancmd.Plan, error) {
-	p, err := planToApply(ctx, a, t, l)
-	if err == nil && reviewed.PlanDigest != "" {
-		err = p.RefuseStale(reviewed)
-	}
-	if err != nil {
-		return p, err
-	}
-	return p, confirmPlan(a.Terminal, p, yes, prune)
-}
-
-// confirmPlan shows a plan, and asks if it has effects.
-func confirmPlan(ui *cli.Terminal, p plancmd.Plan, yes, prune bool) (err error) {
+// review shows a plan, and asks if it has effects.
+func (c applying) review(p plancmd.Plan) (err error) {
+	ui := c.app.Terminal
 	if ui.IsJSON() {
 		err = json.NewEncoder(ui.Out).Encode(map[string]any{"event": "plan", "plan": p})
 	} else {
 		err = p.PrintContent(ui.Out)
 	}
-	if err != nil {
-		return err
-	}
 	// The machines of a creation that continues already count against the quotas.
 	lacks := slices.DeleteFunc(slices.Clone(p.Lacks), func(l cloud.AccountProblem) bool {
 		return p.Exists != "" && l.Field != cluster.KineURLField && l.Field != cluster.KineCAField
 	})
-	if err := cmp.Or(plancmd.MissingError(lacks), p.Refusal()); err != nil {
+	if err := cmp.Or(err, plancmd.MissingError(lacks), p.Refusal()); err != nil {
 		return err
 	}
-	ends := p.Supersedes != "" || prune && len(p.Removed) > 0
-	switch {
-	case yes || len(p.Create)+len(p.Addons) == 0 && !p.HasEffects() && !ends && !plancmd.AsksForDrift(p.Drift, ui.IsInteractive()):
+	ends := p.Supersedes != "" || c.input.Prune && len(p.Removed) > 0
+	if c.yes || len(p.Create)+len(p.Addons) == 0 && !p.HasEffects() && !ends && !plancmd.AsksForDrift(p.Drift, ui.IsInteractive()) {
 		return nil
-	case len(p.Create) > 0:
-		return ui.Confirmed("apply "+ui.SpecName(), fmt.Sprintf("This creates cluster %q.", p.Cluster), p.Cluster)
 	}
-	question := fmt.Sprintf("This changes cluster %q.", p.Cluster)
-	if p.Supersedes != "" {
-		question += " It cancels the running " + p.Running.Type + "."
+	return ui.Confirmed("apply "+ui.SpecName(), p.Question(), p.Cluster)
+}
+
+// secureStore orders the mirror that a confirmed plan names. Before a creation, it asks a person for what the store still lacks to outlive its machine.
+func (c applying) secureStore(ctx context.Context, p plancmd.Plan) error {
+	if err := p.OrderMirror(ctx, c.store); err != nil || p.Exists != "" || c.yes {
+		return err
 	}
-	if p.ReplacesMachines() {
-		question += " It replaces machines: " + driftplan.ReplacementLoss(catalog.Of(p.Wanted.Spec.Cloud).Resets) + "."
+	return cli.PrepareForLoss(ctx, c.app, c.store)
+}
+
+// start runs ApplyCluster for a confirmed plan.
+func (c applying) start(ctx context.Context, p plancmd.Plan, reapply, detach bool) error {
+	spec, err := c.publish(ctx)
+	if err != nil {
+		return err
 	}
-	if len(p.InPlace) > 0 {
-		question += " The pool has no free machine, so " + plancmd.ReinstalledText + "."
+	in := api.ApplyInput{
+		Cluster: spec, Strategy: c.input.Strategy, StrategyMerge: c.input.StrategyMerge, RemoveGroups: c.input.RemoveGroups, Removals: c.input.Removals,
+		From: c.input.From, Restore: reapply,
 	}
-	return ui.Confirmed("apply "+ui.SpecName(), question, p.Cluster)
+	in.Shrink, in.Prune = p.Removals.Has(preview.AboveMax), in.Prune && len(p.Removed) > 0
+	phase := cluster.PhaseCreating
+	if c.record.Phase == cluster.PhaseReady {
+		phase = cluster.PhaseUpgrading
+	}
+	err = c.run(ctx, operation{api.TypeApplyCluster, summary(spec), Details(spec), spec.Spec.Cloud.Provider, phase, in}, detach)
+	if err == nil && !detach && !c.app.IsJSON() {
+		plancmd.PrintChangedConfigs(c.app.Out, p.Configs)
+	}
+	return err
 }

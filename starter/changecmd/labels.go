@@ -8,15 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"go.temporal.io/sdk/client"
-
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/people/audit"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/starter/plancmd"
-	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -24,36 +21,27 @@ import (
 // run that began before an edit cannot undo it.
 
 // applyLabels is all of ichor apply for an edit of labels alone, and reports whether the spec is one.
-func (u *changeFlags) applyLabels(
-	ctx context.Context, a *cli.App, t client.Client, st *store.Store, rec cluster.Record, l cli.Loaded, reviewed plancmd.Plan, prune bool,
-) (bool, error) {
-	if u.reapply || !plancmd.Relabels(rec, l.Cluster) {
+func (c applying) applyLabels(ctx context.Context) (bool, error) {
+	a, rec := c.app, c.record
+	if !plancmd.Relabels(rec, c.file.Cluster) {
 		return false, nil
 	}
-	p, err := plancmd.PlanSpec(ctx, a, l, plancmd.Via{Connected: t})
-	if err != nil || !p.OnlyLabels || prune && len(p.Removed) > 0 {
+	p, err := plancmd.PlanSpec(ctx, a, c.file, plancmd.Via{Connected: c.temporal})
+	if err != nil || !p.OnlyLabels || c.input.Prune && len(p.Removed) > 0 {
 		return false, err
 	}
-	if reviewed.PlanDigest != "" {
-		err = p.RefuseStale(reviewed)
+	if err = p.Check(c.reviewed); err == nil {
+		err = c.review(p)
 	}
 	if err == nil {
-		err = confirmPlan(a.Terminal, p, u.yes, prune)
-	}
-	if err == nil {
-		_, err = recordLabels(ctx, a, st, rec, l.Cluster.Metadata.Labels)
+		_, err = recordLabels(ctx, a, c.store, rec, c.file.Cluster.Metadata.Labels)
 	}
 	if err != nil {
 		return true, err
 	}
 	out := api.ApplyResult{Endpoint: rec.Endpoint}
 	out.Cluster, out.Message = rec.Ref, "the labels are recorded; no operation was started, so drift was not checked"
-	if a.IsJSON() {
-		return true, a.PrintResult(out)
-	}
-	fmt.Fprintln(a.Out)
-	show.PrintMessage(a.Out, out.Message)
-	return true, nil
+	return true, a.PrintOutcome(out, out.Message)
 }
 
 // passLabels records the labels of a spec that a run is about to get, and takes them out of it. Only a new cluster gets them from its run.

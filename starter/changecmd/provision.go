@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
@@ -39,62 +37,37 @@ Prefer ichor apply, which both creates and updates clusters.`,
 	}
 	file := cli.FileFlag(c)
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
-	c.RunE = func(cmd *cobra.Command, _ []string) error {
+	c.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		ctx := cmd.Context()
-		l, err := a.LoadSpec(ctx, *file)
+		p := change{app: a}
+		if p.file, err = a.LoadSpec(ctx, *file); err != nil {
+			return err
+		}
+		if p.store, err = a.Store.OpenStoreToWrite(ctx); err != nil {
+			return err
+		}
+		defer func() { _ = p.store.Close() }() // nothing is buffered
+		if err := refuseChange(ctx, a, p.store, &p.file); err != nil {
+			return err
+		}
+		if err := a.Config.Local.PassCredentials(ctx, a.Err, cli.SpecNeeds(p.file.Cluster.Spec)); err != nil {
+			return err
+		}
+		if p.temporal, err = a.Temporal.Dial(ctx); err != nil {
+			return err
+		}
+		defer p.temporal.Close()
+		if err := a.Queue.RequireUpdatedWorkers(ctx, p.temporal); err != nil {
+			return err
+		}
+		spec, err := p.publish(ctx)
 		if err != nil {
 			return err
 		}
-		st, err := a.Store.OpenStoreToWrite(ctx)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = st.Close() }() // nothing is buffered
-		if err := refuseChange(ctx, a, st, &l); err != nil {
-			return err
-		}
-		if err := a.Config.Local.PassCredentials(ctx, a.Err, cli.SpecNeeds(l.Cluster.Spec)); err != nil {
-			return err
-		}
-		t, err := a.Temporal.Dial(ctx)
-		if err != nil {
-			return err
-		}
-		defer t.Close()
-		return createCluster(ctx, a, t, st, l, *detach)
+		p.input.Cluster = spec.Metadata.Name
+		return p.run(ctx, operation{api.TypeProvisionCluster, summary(spec), Details(spec), spec.Spec.Cloud.Provider, cluster.PhaseCreating, spec}, *detach)
 	}
 	return c
-}
-
-// createCluster starts the creation of a cluster, and shows it until it ends.
-func createCluster(ctx context.Context, a *cli.App, t client.Client, st *store.Store, l cli.Loaded, detach bool) error {
-	published, err := cli.Publish(ctx, st, l)
-	if err = cmp.Or(err, a.Queue.RequireUpdatedWorkers(ctx, t)); err == nil {
-		err = passLabels(ctx, a, st, &published.Metadata)
-	}
-	if err != nil {
-		return err
-	}
-	name := published.Metadata.Name
-	run, err := a.Runs.Start(ctx, t, name, api.TypeProvisionCluster, summary(published), Details(published),
-		[]temporal.SearchAttributeUpdate{
-			api.AttrPhase.ValueSet(string(cluster.PhaseCreating)), api.AttrCloud.ValueSet(published.Spec.Cloud.Provider),
-		}, published)
-	if err != nil {
-		return err
-	}
-	if detach {
-		return a.Started(name, run.GetRunID())
-	}
-	var result api.ProvisionResult
-	if err := a.Runs.Follow(ctx, t, name, api.TypeProvisionCluster, run, &result); err != nil {
-		if report.KindOf(err) == fault.Invalid { // documents may be missing where the workers look
-			err = a.Store.WithWorkerStore(ctx, t, st.Location(), err)
-		}
-		return err
-	}
-	return cmp.Or(PrintProvisioned(a.Terminal, name, result, result.Warnings()), MissingNodesError(name, result.Missing),
-		AddonsError(name, result.FailedAddons()))
 }
 
 // refuseChange refuses another spec for an existing cluster, and lists the fields that differ. The workflow
@@ -127,13 +100,11 @@ func refuseChange(ctx context.Context, a *cli.App, st *store.Store, l *cli.Loade
 		rec.Ref.UID, rec.Phase, advice, strings.Join(append(changed, cannot...), "\n  "))
 }
 
-// PrintProvisioned prints the result of a creation.
-func PrintProvisioned(ui *cli.Terminal, name string, r api.ProvisionResult, warnings []plan.Refusal) error {
-	if ui.IsJSON() {
-		return ui.PrintResult(r)
+// printProvisioned prints the result of a creation.
+func printProvisioned(ui *cli.Terminal, name string, r api.ProvisionResult, warnings []plan.Refusal) error {
+	if err := ui.PrintOutcome(r, r.Message); err != nil || ui.IsJSON() {
+		return err
 	}
-	fmt.Fprintln(ui.Out)
-	show.PrintMessage(ui.Out, r.Message)
 	if r.Endpoint != "" {
 		fmt.Fprintf(ui.Out, "  endpoint:     %s\n", r.Endpoint)
 	}
@@ -142,8 +113,8 @@ func PrintProvisioned(ui *cli.Terminal, name string, r api.ProvisionResult, warn
 	return nil
 }
 
-// MissingNodesError is the error of a run that has ended without some worker nodes.
-func MissingNodesError(name string, missing []api.MissingNode) error {
+// missingNodesError is the error of a run that has ended without some worker nodes.
+func missingNodesError(name string, missing []api.MissingNode) error {
 	if len(missing) == 0 {
 		return nil
 	}

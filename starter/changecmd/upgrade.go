@@ -9,18 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
-	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/cluster/live"
-	"github.com/ichor-project/ichor/internal/model/plan"
-	"github.com/ichor-project/ichor/internal/model/preview"
-	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
@@ -53,126 +46,7 @@ of the network, labels and taints.`,
   ichor upgrade demo`,
 		Args: cobra.ExactArgs(1),
 	}
-	var u changeFlags
-	u.add(c)
-	c.RunE = func(cmd *cobra.Command, args []string) error {
-		ctx, name := cmd.Context(), args[0]
-		if err := runs.ValidName(name); err != nil {
-			return err
-		}
-		in := api.UpgradeInput{Cluster: name, PlanOnly: u.plan}
-		if err := u.change(&in); err != nil {
-			return err
-		}
-		l, err := u.load(ctx, a, name)
-		if err != nil {
-			return err
-		}
-		st, rec, err := a.Store.OpenRecord(ctx, name)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = st.Close() }() // nothing is buffered
-		a.Store.TellOwner(ctx, name, ops.AfterChange)
-		spec := rec.Spec
-		if l != nil {
-			spec = l.Cluster.Spec
-			plancmd.PrintWithoutEffect(a.Err, rec, *l)
-			show.PrintRefusals(a.Err, "Warnings", plancmd.ReviewSpec(*l, rec, catalog.TestedTalos()).Warnings)
-		}
-		show.PrintRefusals(a.Err, "Warnings", plancmd.TalosWarnings("--talos", in.TalosVersion, rec, catalog.TestedTalos()))
-		if err := cli.CheckRelease(a.Err, rec, in.KubernetesVersion); err != nil {
-			return err
-		}
-		strategy, err := u.Strategy(a, spec, func() cluster.Record { return rec })
-		if err != nil {
-			return err
-		}
-		in.SetStrategy(strategy)
-		t, err := a.Temporal.Dial(ctx)
-		if err != nil {
-			return err
-		}
-		defer t.Close()
-		if err := cmp.Or(a.Queue.RequireUpdatedWorkers(ctx, t), u.checkLock(ctx, a, t, name)); err != nil {
-			return err
-		}
-		if err := u.consentPatches(ctx, a, t, st, rec, l, in.TalosVersion); err != nil {
-			return err
-		}
-		return u.start(ctx, a, t, st, rec, l, in)
-	}
-	return c
-}
-
-// checkLock returns an error for a run that is in the way. A file may supersede an idle one.
-func (u *changeFlags) checkLock(ctx context.Context, a *cli.App, t client.Client, name string) (err error) {
-	switch {
-	case u.plan:
-	case u.file == "":
-		err = a.Queue.CheckUnlocked(ctx, t, name)
-	default:
-		_, err = checkIdle(ctx, a.Runs, t, name)
-	}
-	return err
-}
-
-// start asks for the necessary consent, then starts an upgrade, or only plans it, and shows it until it ends.
-func (u *changeFlags) start(ctx context.Context, a *cli.App, t client.Client, st *store.Store, rec cluster.Record, l *cli.Loaded, in api.UpgradeInput) error {
-	var err error
-	if l == nil && in.KubernetesVersion != "" && len(rec.Spec.Addons) > 0 {
-		if in.Addons, err = addonsFor(ctx, a.Store, st, rec, in.KubernetesVersion); err != nil {
-			return err
-		}
-	}
-	if in.RemoveGroups, err = u.consent(a, rec, l); err != nil {
-		return err
-	}
-	if in.RemoveAddons, err = u.consentAddons(a, rec, l); err != nil {
-		return err
-	}
-	if err := u.publish(ctx, st, l, &in); err != nil {
-		return err
-	}
-	if u.plan {
-		return planUpgrade(ctx, a, t, in)
-	}
-	if l != nil {
-		if err := u.supersedeByFile(ctx, a, t, l.Cluster, in); err != nil {
-			return err
-		}
-		if err := passLabels(ctx, a, st, &l.Cluster.Metadata); err != nil {
-			return err
-		}
-	}
-	run, err := startUpgrade(ctx, a, t, rec, in)
-	if err != nil {
-		return err
-	}
-	if u.detach {
-		err = a.Started(in.Cluster, run.GetRunID())
-	} else {
-		err = FollowUpgrade(ctx, a, a.Runs.Over(t), in.Cluster, run.GetRunID())
-	}
-	if advice := plancmd.OutdatedSpecAdvice(rec.Spec, in); err == nil && advice != "" && !a.IsJSON() {
-		fmt.Fprintf(a.Out, "\n%s\n", phrase.Printable(advice))
-	}
-	return err
-}
-
-// changeFlags are the flags of ichor apply and ichor upgrade.
-type changeFlags struct {
-	talos, kubernetes, schematic, file string
-	extensions                         []string
-	noExtensions, plan, detach, yes    bool
-	reapply                            bool               // of ichor apply
-	configs                            []live.GroupConfig // what the plan of ichor apply changes in machine configs
-	given                              func(flag string) bool
-	plancmd.StrategyFlags
-}
-
-func (u *changeFlags) add(c *cobra.Command) {
-	f := c.Flags()
+	u, f := upgradeFlags{given: c.Flags().Changed}, c.Flags()
 	f.StringVar(&u.talos, "talos", "", "target Talos version, such as v1.14.1")
 	f.StringVar(&u.kubernetes, "kubernetes", "", "target Kubernetes version, such as v1.37.0")
 	f.StringSliceVar(&u.extensions, "extensions", nil, "complete list of system extensions; others are removed")
@@ -180,14 +54,78 @@ func (u *changeFlags) add(c *cobra.Command) {
 	f.StringVar(&u.schematic, "schematic", "", "Image Factory schematic, instead of --extensions")
 	f.StringVarP(&u.file, "file", "f", "", "cluster spec, or - for standard input; other flags override it")
 	f.BoolVar(&u.plan, "dry-run", false, "run the pre-flight checks and print the plan")
-	f.BoolVar(&u.detach, "detach", false, "start the operation and return")
-	f.BoolVarP(&u.yes, "yes", "y", false, "skip confirmation; required without a terminal")
-	u.AddStrategyFlags(c)
-	u.given = f.Changed
+	u.add(c)
+	c.RunE = func(cmd *cobra.Command, args []string) error { return u.upgrade(cmd.Context(), a, args[0]) }
+	return c
 }
 
-// change fills in the single fields that are to be changed.
-func (u *changeFlags) change(in *api.UpgradeInput) error {
+// upgradeFlags are the flags of ichor upgrade.
+type upgradeFlags struct {
+	changeFlags
+	talos, kubernetes, schematic, file string
+	extensions                         []string
+	noExtensions, plan                 bool
+	given                              func(flag string) bool
+}
+
+// upgrade checks the request as far as that needs no Temporal, and then plans or runs it.
+func (u *upgradeFlags) upgrade(ctx context.Context, a *cli.App, name string) (err error) {
+	c := upgrading{&change{app: a, yes: u.yes, input: api.UpgradeInput{Cluster: name, PlanOnly: u.plan}}}
+	if err := cmp.Or(runs.ValidName(name), u.fill(&c.input)); err != nil {
+		return err
+	}
+	if c.file, err = u.load(ctx, a, name); err != nil {
+		return err
+	}
+	if c.store, c.record, err = a.Store.OpenRecord(ctx, name); err != nil {
+		return err
+	}
+	defer func() { _ = c.store.Close() }() // nothing is buffered
+	a.Store.TellOwner(ctx, name, ops.AfterChange)
+	spec := c.record.Spec
+	if u.file != "" {
+		spec = c.file.Cluster.Spec
+		plancmd.PrintWithoutEffect(a.Err, c.record, c.file)
+		show.PrintRefusals(a.Err, "Warnings", plancmd.ReviewSpec(c.file, c.record, catalog.TestedTalos()).Warnings)
+	}
+	show.PrintRefusals(a.Err, "Warnings", plancmd.TalosWarnings("--talos", c.input.TalosVersion, c.record, catalog.TestedTalos()))
+	if err := cli.CheckRelease(a.Err, c.record, c.input.KubernetesVersion); err != nil {
+		return err
+	}
+	strategy, err := u.Strategy(a, spec, func() cluster.Record { return c.record })
+	if err != nil {
+		return err
+	}
+	c.input.SetStrategy(strategy)
+	a.SpecFile, a.IsStrategy = u.file, false
+	if c.temporal, err = a.Temporal.Dial(ctx); err != nil {
+		return err
+	}
+	defer c.temporal.Close()
+	if err := a.Queue.RequireUpdatedWorkers(ctx, c.temporal); err != nil {
+		return err
+	}
+	if u.file == "" {
+		err = c.prepareFlags(ctx)
+	} else {
+		err = c.prepareFile(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if u.plan {
+		return planUpgrade(ctx, a, c.temporal, c.input)
+	}
+	title := name + ": " + plancmd.UpgradeSummary(c.input)
+	err = c.run(ctx, operation{api.TypeRollingUpgrade, title, "", c.record.Spec.Cloud.Provider, cluster.PhaseUpgrading, c.input}, u.detach)
+	if advice := plancmd.OutdatedSpecAdvice(c.record.Spec, c.input); err == nil && advice != "" && !a.IsJSON() {
+		fmt.Fprintf(a.Out, "\n%s\n", phrase.Printable(advice))
+	}
+	return err
+}
+
+// fill sets the single fields that are to be changed.
+func (u *upgradeFlags) fill(in *api.UpgradeInput) error {
 	var wrong []string
 	for _, f := range []struct{ flag, value string }{{"talos", u.talos}, {"kubernetes", u.kubernetes}, {"schematic", u.schematic}} {
 		if u.given(f.flag) && f.value == "" {
@@ -236,74 +174,82 @@ func versionOf(s string) string {
 	return "v" + s
 }
 
-// load reads the spec of -f, which must be that of the cluster.
-func (u *changeFlags) load(ctx context.Context, a *cli.App, name string) (*cli.Loaded, error) {
+// load reads the spec of -f, if there is one. It must be that of the cluster.
+func (u *upgradeFlags) load(ctx context.Context, a *cli.App, name string) (l cli.Loaded, err error) {
 	if u.file == "" {
-		return nil, nil
+		return l, nil
 	}
 	data, err := a.OpenSpec(u.file)
 	if err != nil {
-		return nil, err
+		return l, err
 	}
 	reader := a.Store.SpecReader(cli.FilesOf(u.file))
 	reader.Kubernetes = versionOf(u.kubernetes)
-	l, err := reader.Read(ctx, data)
-	if err != nil {
-		return nil, err
+	if l, err = reader.Read(ctx, data); err == nil && l.Cluster.Metadata.Name != name {
+		err = cli.UsageError{Err: fmt.Errorf("%s is the spec of cluster %q, not of %q", a.SpecName(), l.Cluster.Metadata.Name, name)}
 	}
-	if have := l.Cluster.Metadata.Name; have != name {
-		return nil, cli.UsageError{Err: fmt.Errorf("%s is the spec of cluster %q, not of %q", a.SpecName(), have, name)}
-	}
-	return &l, nil
+	return l, err
 }
 
-// consent names the node groups that the spec of -f lacks, after a person has confirmed their
-// deletion, and new adminCIDRs that lock out this host. A plan changes nothing and needs no
-// consent.
-func (u *changeFlags) consent(a *cli.App, rec cluster.Record, l *cli.Loaded) ([]string, error) {
-	if l == nil || u.plan {
-		return nil, nil
-	}
-	if len(rec.ControlPlanes) > 0 && !u.yes {
-		if from := (talos.Machines{}).CallsFrom(rec.ControlPlanes[0].Address); plan.LocksOut(from, rec.Spec, l.Cluster.Spec) {
-			text := fmt.Sprintf("In the given spec no range of network.adminCIDRs contains %s, this host's address: kubectl and talosctl will not reach "+
-				"cluster %q from here.", from, rec.Ref.Name)
-			if err := a.Confirmed("change administrators", text, rec.Ref.Name); err != nil {
-				return nil, err
-			}
-		}
-	}
-	gone := preview.RemovalsOf(rec, l.Cluster.Spec, nil).GroupsToConfirm()
-	for _, name := range gone {
-		if u.yes {
-			break
-		}
-		text := fmt.Sprintf("The spec no longer has the node group %q of cluster %q: its nodes will be drained and its machines deleted.", name, rec.Ref.Name)
-		if err := a.Confirmed("remove node group "+name, text, name); err != nil {
-			return nil, err
-		}
-	}
-	return gone, nil
-}
+// upgrading is the planner of ichor upgrade.
+type upgrading struct{ *change }
 
-// publish puts the spec of -f into the input, with references for documents.
-func (u *changeFlags) publish(ctx context.Context, st *store.Store, l *cli.Loaded, in *api.UpgradeInput) error {
-	if l == nil {
+// prepareFlags completes the input of an upgrade without a file, which destroys and supersedes nothing. Another version of Kubernetes needs
+// the recorded addons rendered for it.
+func (c upgrading) prepareFlags(ctx context.Context) error {
+	if !c.input.PlanOnly {
+		if err := c.app.Queue.CheckUnlocked(ctx, c.temporal, c.input.Cluster); err != nil {
+			return err
+		}
+	}
+	kubernetes := c.input.KubernetesVersion
+	if kubernetes == "" || len(c.record.Spec.Addons) == 0 {
 		return nil
 	}
-	published, err := cli.Publish(ctx, st, *l)
+	l, err := c.app.Store.SpecReader(nil).ForKubernetes(ctx, c.record, kubernetes)
 	if err != nil {
-		return err
+		return fault.New(fault.Invalid, "check the addons for Kubernetes "+kubernetes, "%v; change them in the spec, and apply it with the new version", err)
 	}
-	in.Spec = &published.Spec
-	return nil
+	published, err := cli.Publish(ctx, c.store, l)
+	c.input.Addons = published.Spec.Addons
+	return err
 }
 
-func startUpgrade(ctx context.Context, a *cli.App, t client.Client, rec cluster.Record, in api.UpgradeInput) (client.WorkflowRun, error) {
-	attributes := []temporal.SearchAttributeUpdate{
-		api.AttrPhase.ValueSet(string(cluster.PhaseUpgrading)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
+// prepareFile gets the consent to a file, and puts it into the input. A dry run needs no consent, and records no labels.
+func (c upgrading) prepareFile(ctx context.Context) (err error) {
+	var published cluster.Cluster
+	if c.input.PlanOnly {
+		published, err = cli.Publish(ctx, c.store, c.file)
+	} else if _, err = c.agree(ctx, c); err == nil {
+		published, err = c.publish(ctx)
 	}
-	return a.Runs.Start(ctx, t, in.Cluster, api.TypeRollingUpgrade, in.Cluster+": "+plancmd.UpgradeSummary(in), "", attributes, in)
+	c.input.Spec = &published.Spec
+	return err
+}
+
+// plan returns what the file changes, with the versions of the flags. A worker has the last word on what the plan refuses, since it can read
+// nodes that this host cannot.
+func (c upgrading) plan(ctx context.Context) (plancmd.Plan, error) {
+	if c.record.Phase != cluster.PhaseReady { // the worker says why it cannot be upgraded
+		return plancmd.Plan{}, c.app.Queue.CheckUnlocked(ctx, c.temporal, c.input.Cluster)
+	}
+	p, err := plancmd.PlanUpgrade(ctx, c.app, c.temporal, c.store, c.record, c.file, c.input)
+	if err == nil && p.Refusal() != nil && p.Supersedes == "" {
+		if err = c.app.Queue.CheckUnlocked(ctx, c.temporal, p.Cluster); err == nil {
+			err = plancmd.RefuseInvalid(ctx, c.app, c.temporal, c.file, c.input)
+		}
+	}
+	return p, err
+}
+
+// review asks only for a plan that destroys something, and then shows its changes. Standard output is left to the run.
+func (c upgrading) review(p plancmd.Plan) error {
+	show.PrintRefusals(c.app.Err, "Warnings", p.Warnings)
+	if c.yes || !p.Destroys() {
+		return nil
+	}
+	plancmd.PrintChangedFields(c.app.Err, p.Changes)
+	return c.app.Confirmed("upgrade cluster "+p.Cluster, p.Question(), p.Cluster)
 }
 
 // planUpgrade runs a workflow that only plans. If the upgrade would be refused, it prints the known
@@ -329,60 +275,4 @@ func planUpgrade(ctx context.Context, a *cli.App, t client.Client, in api.Upgrad
 	}
 	return &report.RunError{Kind: report.KindOf(err), Message: fmt.Sprintf("cluster %q cannot be upgraded: %s; nothing was changed", in.Cluster,
 		phrase.Count(n, "problem"))}
-}
-
-// FollowUpgrade shows an upgrade until it ends.
-func FollowUpgrade(ctx context.Context, a *cli.App, via ops.API, name, runID string) error {
-	var r api.UpgradeResult
-	if err := a.Runs.FollowChange(ctx, via, ops.Run{Cluster: name, Type: api.TypeRollingUpgrade, RunID: runID}, &r); err != nil {
-		return err
-	}
-	return cmp.Or(printUpgraded(a, r), AddonsError(name, r.FailedAddons), show.TerminatingError(r))
-}
-
-// printUpgraded prints the result of an upgrade.
-func printUpgraded(a *cli.App, r api.UpgradeResult) error {
-	if a.IsJSON() {
-		return a.PrintResult(r)
-	}
-	fmt.Fprintln(a.Out)
-	show.PrintMessage(a.Out, r.Message)
-	if r.To != (plan.Versions{}) {
-		fmt.Fprintf(a.Out, "  runs:    %s\n", show.VersionsText(r.To))
-	}
-	show.PrintBootstrap(a.Out, r)
-	for _, w := range r.Warnings {
-		fmt.Fprintf(a.Out, "  warning: %s\n", phrase.Printable(w.Field+": "+w.Reason))
-	}
-	fmt.Fprintf(a.Out, "  compare: %s\n", remedy.Drift(r.Cluster.Name))
-	return nil
-}
-
-// addonsFor returns the recorded addons of a cluster for another version of Kubernetes, with their charts in the store.
-func addonsFor(ctx context.Context, a cli.StoreAccess, st *store.Store, rec cluster.Record, kubernetes string) ([]cluster.Addon, error) {
-	l, err := a.SpecReader(nil).ForKubernetes(ctx, rec, kubernetes)
-	if err != nil {
-		return nil, fault.New(fault.Invalid, "check the addons for Kubernetes "+kubernetes,
-			"%v; change them in the spec, and apply it with the new version", err)
-	}
-	published, err := cli.Publish(ctx, st, l)
-	return published.Spec.Addons, err
-}
-
-// consentAddons names the addons that the spec of -f lacks, after a person has confirmed their removal.
-func (u *changeFlags) consentAddons(a *cli.App, rec cluster.Record, l *cli.Loaded) ([]string, error) {
-	if l == nil || u.plan {
-		return nil, nil
-	}
-	gone := preview.RemovalsOf(rec, l.Cluster.Spec, nil).Names(preview.Addon)
-	for _, name := range gone {
-		if u.yes {
-			break
-		}
-		text := fmt.Sprintf("The spec no longer has the addon %q of cluster %q: its Helm release will be uninstalled.", name, rec.Ref.Name)
-		if err := a.Confirmed("remove addon "+name, text, name); err != nil {
-			return nil, err
-		}
-	}
-	return gone, nil
 }

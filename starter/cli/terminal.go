@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/starter/show"
 )
 
 // Terminal has the output of a command, and the questions that it asks.
@@ -46,6 +47,16 @@ func (ui *Terminal) PrintJSON(v any) error {
 // PrintResult is the last line of a stream of JSON.
 func (ui *Terminal) PrintResult(v any) error {
 	return json.NewEncoder(ui.Out).Encode(map[string]any{"event": "result", "result": v})
+}
+
+// PrintOutcome prints the result of an operation as JSON, or else its message.
+func (ui *Terminal) PrintOutcome(result any, message string) error {
+	if ui.IsJSON() {
+		return ui.PrintResult(result)
+	}
+	fmt.Fprintln(ui.Out)
+	show.PrintMessage(ui.Out, message)
+	return nil
 }
 
 // Started prints that a run has started, for --detach.

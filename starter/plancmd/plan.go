@@ -75,6 +75,8 @@ type Plan struct {
 	refused error
 	// failing counts the Warnings of objects that the API server will refuse.
 	failing int
+	// byWorker says that a worker has planned the change, so that InPlace is known.
+	byWorker bool
 }
 
 // NewPlan returns the command plan.

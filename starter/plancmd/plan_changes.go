@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.temporal.io/sdk/client"
+
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -22,12 +24,14 @@ import (
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/internal/specs/compare"
 	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // compare adds to a plan what the wanted spec changes in a ready cluster. It only reads, and takes no lock.
 func (p *Plan) compare(ctx context.Context, a *cli.App, st *store.Store, rec cluster.Record, l cli.Loaded, via Via) (err error) {
 	seen := p.askTemporal(ctx, a, rec, via)
-	if seen.Documents, err = StoredCluster(a, st, rec, l, seen).Compare(ctx, p.Wanted.Spec); err != nil {
+	stored := compare.Stored{Store: st, Record: rec, Unpublished: l.Documents, Addresses: seen.Addresses, NodeConfig: a.Systems.ReadConfig}
+	if seen.Documents, err = stored.Compare(ctx, p.Wanted.Spec); err != nil {
 		return err
 	}
 	p.Preview = preview.Of(rec, l.Wanted(), seen)
@@ -42,9 +46,13 @@ func (p *Plan) compare(ctx context.Context, a *cli.App, st *store.Store, rec clu
 	return nil
 }
 
-// StoredCluster reads a cluster for the comparison with a spec that is not published.
-func StoredCluster(a *cli.App, st *store.Store, rec cluster.Record, l cli.Loaded, seen preview.Observed) compare.Stored {
-	return compare.Stored{Store: st, Record: rec, Unpublished: l.Documents, Addresses: seen.Addresses, NodeConfig: a.Systems.ReadConfig}
+// PlanUpgrade is the part of PlanSpec that holds for an upgrade of a ready cluster to a file, whose versions a request may override.
+func PlanUpgrade(ctx context.Context, a *cli.App, t client.Client, st *store.Store, rec cluster.Record, l cli.Loaded, in api.UpgradeInput) (Plan, error) {
+	l.ReuseRecorded(ctx, rec, st)
+	l.Cluster.Spec = withVersions(l.Cluster.Spec, in)
+	p := Plan{Cluster: in.Cluster, Exists: rec.Phase, Wanted: l.WithDigests()}
+	err := p.compare(ctx, a, st, rec, l, Via{Connected: t})
+	return p, err
 }
 
 // askTemporal reads the groups of a cluster, and finds the operation that runs.
@@ -60,7 +68,7 @@ func (p *Plan) askTemporal(ctx context.Context, a *cli.App, rec cluster.Record, 
 	}
 	if l, err := runs.DescribeRun(ctx, t, rec.Ref.Name); err == nil && l != nil && l.Running {
 		p.Running = l
-		if IsSupersededBy(ctx, a.Temporal, t, l, p.Wanted) {
+		if isSupersededBy(ctx, a.Temporal, t, l, p.Wanted) {
 			p.Supersedes = l.RunID
 		}
 	}
@@ -119,10 +127,14 @@ func ReadPlan(file string) (Plan, error) {
 // StalePlan is the message for a plan that is not the reviewed one.
 const StalePlan = "the reviewed plan is stale: the cluster or the spec has changed since; make and review a new one"
 
-// RefuseStale returns an error if a plan is not the reviewed one. It lists the changes that only one of them has.
-func (p Plan) RefuseStale(reviewed Plan) error {
+// Check returns an error if a plan may lack deletions, or is not the reviewed one, if that has a digest. It lists the changes that only one of
+// them has.
+func (p Plan) Check(reviewed Plan) error {
+	if p.Unread != nil {
+		return fmt.Errorf("%w; nothing was changed, run the command again", p.Unread)
+	}
 	unreviewed := p.Supersedes != "" && p.Supersedes != reviewed.Supersedes
-	if p.PlanDigest == reviewed.PlanDigest && !unreviewed {
+	if reviewed.PlanDigest == "" || p.PlanDigest == reviewed.PlanDigest && !unreviewed {
 		return nil
 	}
 	text := StalePlan

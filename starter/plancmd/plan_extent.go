@@ -5,7 +5,10 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/model/preview"
 )
 
 // extent lists what a plan does, each with the number of machines that it affects at most.
@@ -51,4 +54,33 @@ func (p Plan) Exceeds(confirmed Plan) bool {
 		}
 	}
 	return false
+}
+
+// Destroys reports whether a plan cancels a run, replaces machines or removes control planes.
+func (p Plan) Destroys() bool {
+	return p.Supersedes != "" || p.ReplacesMachines() || p.Removals.Has(preview.ControlPlanes)
+}
+
+// Question is what people confirm of a plan.
+func (p Plan) Question() string {
+	if len(p.Create) > 0 {
+		return fmt.Sprintf("This creates cluster %q.", p.Cluster)
+	}
+	text, cloud := fmt.Sprintf("This changes cluster %q.", p.Cluster), p.Wanted.Spec.Cloud
+	if p.Supersedes != "" {
+		text += " It cancels the running " + p.Running.Type + "."
+	}
+	if p.Removals.Has(preview.ControlPlanes) {
+		text += " It removes control planes."
+	}
+	if p.ReplacesMachines() {
+		text += " It replaces machines: " + driftplan.ReplacementLoss(catalog.Of(cloud).Resets) + "."
+	}
+	switch {
+	case len(p.InPlace) > 0:
+		text += " The pool has no free machine, so " + reinstalledText + "."
+	case p.ReplacesMachines() && cloud.HasPool() && !p.byWorker:
+		text += " If the pool has no free machine, " + reinstalledText + "."
+	}
+	return text
 }

@@ -66,18 +66,17 @@ func askedByHand(ctx context.Context, conn *cli.Connection, t client.Client, nam
 	return &asked
 }
 
-// IsSupersededBy reports whether a run is idle, and has another spec than the wanted one.
-func IsSupersededBy(ctx context.Context, conn *cli.Connection, t client.Client, run *runs.Lifecycle, wanted cluster.Cluster) bool {
+// isSupersededBy reports whether a run is idle, and has another spec than the wanted one.
+func isSupersededBy(ctx context.Context, conn *cli.Connection, t client.Client, run *runs.Lifecycle, wanted cluster.Cluster) bool {
 	asked := IdleChange(ctx, conn, t, wanted.Metadata.Name, run)
 	if asked != nil && asked.Spec == nil { // a file without its versions is out of date, and no correction
 		return !plan.Newer(asked.TalosVersion, wanted.Spec.Talos.Version) && !plan.Newer(asked.KubernetesVersion, wanted.Spec.Kubernetes.Version)
 	}
-	return asked != nil && !hasSpec(wanted, *asked.Spec) && !hasSpec(wanted, WithVersions(*asked))
+	return asked != nil && !hasSpec(wanted, *asked.Spec) && !hasSpec(wanted, withVersions(*asked.Spec, *asked))
 }
 
-// WithVersions returns the spec of a change with the versions that override its own.
-func WithVersions(c api.UpgradeInput) cluster.Spec {
-	spec := *c.Spec
+// withVersions returns a spec with the versions of a change, which override its own.
+func withVersions(spec cluster.Spec, c api.UpgradeInput) cluster.Spec {
 	spec.Talos.Version, spec.Kubernetes.Version = cmp.Or(c.TalosVersion, spec.Talos.Version), cmp.Or(c.KubernetesVersion, spec.Kubernetes.Version)
 	return spec
 }

@@ -1,6 +1,7 @@
 package plancmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,8 +28,11 @@ import (
 // driftWithin is how long a plan waits for a part of a cluster. The change may be what makes it answer again.
 const driftWithin = 30 * time.Second
 
-// ReinstalledText says what a replacement on a pool without a free machine does.
-const ReinstalledText = "nodes are reinstalled in place: one at a time, each is drained, reset and installed again"
+// invalidWithin is how long RefuseInvalid waits. A worker checks the request first, and may then wait for the broken nodes that the spec fixes.
+const invalidWithin = time.Minute
+
+// reinstalledText says what a replacement on a pool without a free machine does.
+const reinstalledText = "nodes are reinstalled in place: one at a time, each is drained, reset and installed again"
 
 // askWorker adds to the plan of a ready cluster what only a worker can find: drift, and what apply would refuse. It fails only when it is
 // interrupted.
@@ -74,15 +78,25 @@ func (p *Plan) CompareCluster(ctx context.Context, a *cli.App, t client.Client) 
 }
 
 // PlanByWorker lets a worker plan the change with the code that applies it.
-func (p *Plan) PlanByWorker(
-	ctx context.Context, a *cli.App, t client.Client, l cli.Loaded, strategy upgradeplan.StrategyOverride,
-) (r api.UpgradeResult, err error) {
+func (p *Plan) PlanByWorker(ctx context.Context, a *cli.App, t client.Client, l cli.Loaded, in api.UpgradeInput) (r api.UpgradeResult, err error) {
 	switch {
 	case p.Running != nil:
 		return r, errors.New("another operation is changing the cluster")
 	case slices.ContainsFunc(p.Drift, func(d driftplan.Difference) bool { return d.Early }):
 		return r, errors.New("they run after apply has corrected the drift of groups and cloud resources")
 	}
+	r, err = planUnpublished(ctx, a, t, l, in)
+	p.takeDryRun(r)
+	p.InPlace, p.byWorker = r.Plan.InPlace, err == nil
+	for _, group := range p.InPlace {
+		reason := "has no free machine for " + preview.GroupText(group) + ", so " + reinstalledText
+		p.Warnings = append(p.Warnings, plan.Refusal{Field: cluster.PoolField, Reason: reason})
+	}
+	return r, err
+}
+
+// planUnpublished is PlanCluster for a request with a spec that is not published. It does not wait for a worker.
+func planUnpublished(ctx context.Context, a *cli.App, t client.Client, l cli.Loaded, in api.UpgradeInput) (r api.UpgradeResult, err error) {
 	if err := a.Queue.NeedWorker(ctx, t, ""); err != nil {
 		return r, err
 	}
@@ -95,22 +109,29 @@ func (p *Plan) PlanByWorker(
 	if err != nil {
 		return r, err
 	}
-	in := api.UpgradeInput{Cluster: p.Cluster}
-	in.SetStrategy(strategy)
 	in.Spec = &published.Spec
-	r, err = PlanCluster(ctx, a, t, in)
-	p.takeDryRun(r)
-	p.InPlace = r.Plan.InPlace
-	for _, group := range p.InPlace {
-		reason := "has no free machine for " + preview.GroupText(group) + ", so " + ReinstalledText
-		p.Warnings = append(p.Warnings, plan.Refusal{Field: cluster.PoolField, Reason: reason})
+	return PlanCluster(ctx, a, t, in)
+}
+
+// RefuseInvalid returns an error if a worker finds a request with a spec invalid, or if it is interrupted. Other refusals may end with the
+// run that the spec supersedes.
+func RefuseInvalid(ctx context.Context, a *cli.App, t client.Client, l cli.Loaded, in api.UpgradeInput) error {
+	limited, cancel := context.WithTimeout(ctx, invalidWithin)
+	defer cancel()
+	if _, err := planUnpublished(limited, a, t, l, in); report.KindOf(err) == fault.Invalid || ctx.Err() != nil {
+		return err
 	}
-	return r, err
+	return nil
 }
 
 // preflight adds the plan of a worker. The error says why there is none.
 func (p *Plan) preflight(ctx context.Context, a *cli.App, t client.Client, l cli.Loaded, strategy upgradeplan.StrategyOverride) error {
-	r, err := p.PlanByWorker(ctx, a, t, l, strategy)
+	in := api.UpgradeInput{Cluster: p.Cluster}
+	in.SetStrategy(strategy)
+	r, err := p.PlanByWorker(ctx, a, t, l, in)
+	if p.Supersedes != "" {
+		err = cmp.Or(RefuseInvalid(ctx, a, t, l, in), err)
+	}
 	p.Stages, p.Problems, p.Warnings = r.Plan.Stages, r.Plan.Refusals, append(p.Warnings, r.Warnings...)
 	if err == nil && len(p.Problems) == 0 {
 		p.OmitUpToDate(p.Stages)
@@ -126,7 +147,7 @@ func (p *Plan) preflight(ctx context.Context, a *cli.App, t client.Client, l cli
 		p.failDryRun()
 		return err
 	}
-	p.Verdict = "apply would refuse this spec now"
+	p.Verdict, p.Supersedes = "apply would refuse this spec now", ""
 	p.refused = &report.RunError{Kind: kind, Message: fmt.Sprintf("cluster %q cannot be changed now: %s; nothing was changed", p.Cluster,
 		phrase.Count(len(p.Problems), "problem"))}
 	return nil

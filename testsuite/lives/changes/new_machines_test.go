@@ -89,7 +89,7 @@ func TestPatchReplacesMachines(t *testing.T) {
 		v.With(text, 0, "plan -f -", "replaces 1 machine: "+v.Machines(lives.Planes)[0].Name, "replaces 2 machines: ", v.Machines(lives.Workers)[1].Name,
 			"new machine  machine.systemDiskEncryption.ephemeral.provider", driftplan.DataIsLost)
 		v.With(text, 2, "apply -f -", "It replaces machines: "+driftplan.DataIsLost, "--yes")
-		v.With(text, 2, "upgrade demo -f -", "replace machines of the control planes, node group worker", driftplan.DataIsLost, "--yes")
+		v.With(text, 2, "upgrade demo -f -", "replaces 1 machine: ", "replaces 2 machines: ", "It replaces machines: "+driftplan.DataIsLost, "--yes")
 		apply(v, text, 3)
 		apply(v, text, 0)
 

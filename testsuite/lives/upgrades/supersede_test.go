@@ -21,9 +21,13 @@ func TestFileSupersedesARunThatWaits(t *testing.T) {
 		l.LeavesAlone(func() {
 			l.Answers(l.File, lives.ExitConflict, "holds the lock", "apply", "--yes")
 			l.Answers(lives.File{Planes: 1, Max: 3, Flaws: lives.Flaws{Domain: true}}, lives.ExitInvalid, "refused", "apply", "--yes")
+			for _, command := range []string{"plan", "apply --yes", "upgrade demo --yes"} { // only a worker knows the flavors
+				l.Exits(lives.ExitInvalid, "flex-3-3", strings.Replace(newer.String(), "flex-4-2", "flex-3-3", 1), strings.Fields(command+" -f -")...)
+			}
 			l.Answers(newer, 0, "apply cancels it (run "+run, "plan")
 			l.Answers(newer, 0, "apply cancels it (run "+run, "plan", "-o", "markdown")
 			l.Answers(newer, 2, "It cancels the running ApplyCluster", "apply")
+			l.Answers(newer, 2, "It cancels the running ApplyCluster", "upgrade", lives.Demo)
 			p := l.Answers(newer, 0, `"supersedes"`, "plan", "-o", "json").Out
 			l.Must(os.WriteFile(reviewed, []byte(strings.ReplaceAll(p, run, "another")), 0o600))
 			l.Answers(newer, lives.ExitConflict, "not reviewed: the cancellation", "apply", "--plan", reviewed)

@@ -7,7 +7,6 @@ import (
 
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/people/access"
 	"github.com/ichor-project/ichor/internal/people/audit"
@@ -18,7 +17,6 @@ import (
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/starter/plancmd"
-	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // checkIdle is checkUnlocked, but accepts a run that another file may supersede. It returns that run, or nil if none runs.
@@ -64,29 +62,6 @@ func supersede(ctx context.Context, rc *cli.RunControl, t client.Client, p planc
 		return err
 	}
 	return rc.Queue.CheckUnlocked(ctx, t, name)
-}
-
-// supersedeByFile ends an idle run with another spec than that of an upgrade, after a person has confirmed that. Any other run is an error.
-func (u *changeFlags) supersedeByFile(ctx context.Context, a *cli.App, t client.Client, wanted cluster.Cluster, in api.UpgradeInput) error {
-	run, err := checkIdle(ctx, a.Runs, t, in.Cluster)
-	if err != nil || run == nil {
-		return err
-	}
-	wanted.Spec = plancmd.WithVersions(in)
-	if !plancmd.IsSupersededBy(ctx, a.Temporal, t, run, wanted.Normalise()) {
-		return a.Queue.Locked(ctx, t, in.Cluster, run.RunID)
-	}
-	// An invalid request leaves the run alone. Other refusals may end with it.
-	if _, err := plancmd.PlanCluster(ctx, a, t, in); err != nil && (report.KindOf(err) == fault.Invalid || ctx.Err() != nil) {
-		return err
-	}
-	if !u.yes {
-		text := fmt.Sprintf("The running %s of cluster %q has another spec and is blocked or waiting: this upgrade cancels it.", run.Type, in.Cluster)
-		if err := a.Confirmed("cancel the running operation", text, in.Cluster); err != nil {
-			return err
-		}
-	}
-	return supersede(ctx, a.Runs, t, plancmd.Plan{Cluster: in.Cluster, Supersedes: run.RunID})
 }
 
 // singleRun ends with its run, also if the workflow continues in a new one, which has got no cancellation.
