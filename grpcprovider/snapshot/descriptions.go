@@ -3,7 +3,6 @@ package snapshot
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
@@ -17,32 +16,9 @@ import (
 // trustRun is how long a known run counts as the current one. After the failover of a namespace, one that was superseded still shows as running.
 const trustRun = time.Minute
 
-// descriptions has the last description of each running group by its workflow id. They make the next call cheaper, and never replace it.
-type descriptions struct {
-	mu   sync.Mutex
-	last map[string]description
-}
-
-func (c *descriptions) get(id string) description {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.last[id]
-}
-
-// put notes a description. An empty one forgets the group.
-func (c *descriptions) put(id string, d description) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.last == nil {
-		c.last = map[string]description{}
-	}
-	if c.last[id] = d; d.runID == "" {
-		delete(c.last, id)
-	}
-}
-
 func (t *temporal) describe(ctx context.Context, id string) (description, error) {
-	last := t.described.get(id)
+	stored, _ := t.described.Load(id)
+	last, _ := stored.(description)
 	known, found := last.runID, last.found
 	if time.Since(found) >= trustRun {
 		known, found = "", time.Now()
@@ -69,7 +45,7 @@ func (t *temporal) describe(ctx context.Context, id string) (description, error)
 	}
 	if d.runID == last.runID && d.length == last.length { // a memo changes only with an event
 		d.facts, d.memo = last.facts, last.memo
-		t.described.put(id, d)
+		t.described.Store(id, d)
 		return d, nil
 	}
 	fields := info.GetMemo().GetFields()
@@ -84,7 +60,7 @@ func (t *temporal) describe(ctx context.Context, id string) (description, error)
 	if d.memo, err = field[api.GroupMemo](t, fields, api.MemoState); err != nil {
 		return d, readFault(id, err)
 	}
-	t.described.put(id, d)
+	t.described.Store(id, d)
 	return d, nil
 }
 
@@ -106,5 +82,5 @@ func isNotFound(err error) bool {
 // forget removes what is kept of a group that has ended.
 func (t *temporal) forget(id string) {
 	t.members.forget(id)
-	t.described.put(id, description{})
+	t.described.Delete(id)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -214,14 +213,11 @@ func (v *groupState) addCloudNames(machines []cloud.Machine) {
 	}
 }
 
-// defaultProvision is the group's default provision time, a minute below the autoscaler's.
-const defaultProvision = 14 * time.Minute
-
 // fromInput rebuilds a group without a memo from the input of its run. Such a group has not run since
 // it was started.
 func fromInput(in api.GroupInput) *groupState {
 	state := cmp.Or(in.State, &api.GroupState{Target: in.Target})
-	v := newGroupState(scaling.StateOf(scaling.FactsOf(in, nil, cmp.Or(in.CloudContext.Timing.Provision, defaultProvision)), state))
+	v := newGroupState(scaling.StateOf(scaling.FactsOf(in, nil, in.CloudContext.Timing.Provision), state))
 	for i, m := range v.Members {
 		if m.Instance == "" && m.Counted() {
 			v.Members[i].Instance = api.PlaceholderInstance(in.Cluster.Name, in.Group, m.ID, 0)

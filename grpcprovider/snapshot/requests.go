@@ -283,7 +283,7 @@ func (s *Source) sendCancellations(ctx context.Context) readErrors {
 	var all []cancellation
 	s.mu.Lock()
 	for _, e := range s.entries {
-		for _, id := range slices.Sorted(maps.Keys(e.cancellations)) {
+		for _, id := range sortedKeys(e.cancellations) {
 			all = append(all, cancellation{e, id})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	commonpb "go.temporal.io/api/common/v1"
@@ -74,7 +75,8 @@ type temporal struct {
 	converter converter.DataConverter
 	identity  string
 	members   memberCache
-	described descriptions
+	// described has the last description of each running group by its workflow id. It makes the next call cheaper, and never replaces it.
+	described sync.Map
 }
 
 // op names reads in errors.
@@ -193,20 +195,17 @@ func (t *temporal) history(ctx context.Context, id, runID string, after, length 
 		}
 		for _, e := range page.GetHistory().GetEvents() {
 			if e.GetEventId() <= after {
-				return h.ordered(), nil
+				slices.Reverse(h.signals)
+				return h, nil
 			}
 			h.last = max(h.last, e.GetEventId())
 			t.take(&h, e)
 		}
 		if token = page.GetNextPageToken(); len(token) == 0 {
-			return h.ordered(), nil
+			slices.Reverse(h.signals)
+			return h, nil
 		}
 	}
-}
-
-func (h history) ordered() history {
-	slices.Reverse(h.signals)
-	return h
 }
 
 // take adds one event. Signals that the workflow does not understand are left out.

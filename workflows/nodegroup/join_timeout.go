@@ -58,8 +58,8 @@ func (j *joinTimeouts) failOverdueMembers(now time.Time) {
 	j.failOverdueInitialMembers(now)
 }
 
-// failOverdueInitialMembers fails those of the first members that exceed the timeouts of
-// provisioning.
+// failOverdueInitialMembers fails those of the first members that exceed the timeouts of provisioning. Only time in which one was
+// watched counts: without a worker the cluster is not bootstrapped and no node can join.
 func (j *joinTimeouts) failOverdueInitialMembers(now time.Time) {
 	t := j.Timing()
 	for _, m := range slices.Clone(j.state.Members) {
@@ -72,7 +72,7 @@ func (j *joinTimeouts) failOverdueInitialMembers(now time.Time) {
 			m.Diagnosed = true
 			j.tasks.startMemberTask(j.tasks.workCtx, m.ID, j.checkMachineAPI)
 		}
-		if limit, problem := initialLimit(j.group, m); limit > 0 && j.exceedsTimeout(m, limit) {
+		if limit, problem := initialLimit(j.group, m); limit > 0 && m.Watched > limit {
 			j.replacer.failFirst(now, m, &api.Failure{Kind: fault.NotYet, Message: fmt.Sprintf("%s after %s: %s", problem, limit, m.Note)})
 		}
 	}
@@ -138,13 +138,6 @@ func (j *joinTimeouts) observedSince(m *api.Member, due time.Time) bool {
 		return true // no create was sent, so there is no machine
 	}
 	return !m.LastChecked.Before(due)
-}
-
-// exceedsTimeout reports whether one of the first members takes longer than limit. Only
-// time in which it was watched counts: without a worker the cluster is not bootstrapped and
-// no node can join.
-func (j *joinTimeouts) exceedsTimeout(m *api.Member, limit time.Duration) bool {
-	return m.Watched > limit
 }
 
 // joinsSince is the time from which the limits of a member count: a moment of the machine or, if it is

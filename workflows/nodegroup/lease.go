@@ -33,13 +33,7 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 	case in.Release && !mine:
 		return activities.LeaseResult{Message: "not held"}, nil
 	case in.Release:
-		m.Lease = nil
-		l.state.Generation++
-		if m.Phase == api.MemberReady {
-			l.setPhase(now, m.ID, m.Phase, "")
-		}
-		// The group ignored changes of the machine during the lease, so look for them.
-		l.compareSoon(l.afterLease(ctx))
+		l.endLease(now, m, l.afterLease(ctx))
 		return activities.LeaseResult{Message: "returned"}, nil
 	case l.state.Ending:
 		return out, l.halted()
@@ -63,6 +57,16 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 	}
 	l.state.Generation++
 	return activities.LeaseResult{Held: true, Message: "until " + m.Lease.Until.UTC().Format(time.RFC3339)}, nil
+}
+
+// endLease ends the lease of a member. The group has ignored changes of its machine, so it compares itself with the cloud at a time.
+func (l *leases) endLease(now time.Time, m *api.Member, compare time.Time) {
+	m.Lease, l.dirty = nil, true
+	l.state.Generation++
+	if m.Phase == api.MemberReady {
+		l.setPhase(now, m.ID, m.Phase, "")
+	}
+	l.compareSoon(compare)
 }
 
 // membersPerComparison is the size of a group from which returned leases cause comparisons less often, since each stores all members
@@ -108,13 +112,7 @@ func (l *leases) checkExpiredLeases(now time.Time) {
 				l.dirty = true // for the timer
 				return
 			}
-			m.Lease = nil
-			if m.Phase == api.MemberReady {
-				l.setPhase(workflow.Now(ctx), m.ID, m.Phase, "")
-			}
-			l.state.Generation++
-			l.dirty = true
-			l.compareSoon(workflow.Now(ctx))
+			l.endLease(workflow.Now(ctx), m, workflow.Now(ctx))
 		})
 	}
 }

@@ -35,16 +35,21 @@ func (w *memoWriter) publishMemo(ctx workflow.Context) {
 	pause := 2 * w.Timing().Poll
 	wait := pause - workflow.Now(ctx).Sub(w.memoWrittenAt)
 	if wait > 0 && !w.requestApplied && state.Target == w.publishedMemo.Target && countFailures(state) == countFailures(w.publishedMemo) && !w.allReady() {
-		if !w.publishTimerRuns {
-			w.publishTimerRuns = true
-			workflow.GoNamed(ctx, "publish", func(ctx workflow.Context) {
-				_ = runbook.Sleep(ctx, wait, "collect changes for one memo") // the loop runs again even after an error
-				w.publishTimerRuns, w.dirty = false, true
-			})
-		}
+		collect(ctx, w.group, &w.publishTimerRuns, wait, "memo")
 		return
 	}
 	w.writeMemo(ctx)
+}
+
+// collect wakes the workflow's loop after a time, also after an error, unless that timer runs already.
+func collect(ctx workflow.Context, g *group, runs *bool, wait time.Duration, what string) {
+	if !*runs {
+		*runs = true
+		workflow.GoNamed(ctx, what, func(ctx workflow.Context) {
+			_ = runbook.Sleep(ctx, wait, "collect changes for one "+what)
+			*runs, g.dirty = false, true
+		})
+	}
 }
 
 // publishPhase writes the phase into the search attribute IchorPhase.

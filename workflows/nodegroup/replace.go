@@ -30,14 +30,11 @@ type replacer struct {
 // provisions the cluster.
 func (r *replacer) failMember(now time.Time, id string, err error) {
 	m := r.member(id)
-	if temporal.IsCanceledError(err) || m == nil {
-		return
-	}
-	if m.Leaving() {
-		return // the create was cancelled; the remover looks for its machine
+	if temporal.IsCanceledError(err) || m == nil || m.Leaving() {
+		return // the remover looks for the machine of a create that was cancelled
 	}
 	if r.autoRepairs(m) {
-		if !m.Leaving() && !r.keepUnansweredCreate(now, m, err) {
+		if !r.keepUnansweredCreate(now, m, err) {
 			r.replaceOrFail(now, m, runbook.FailureOf(err))
 		}
 		return

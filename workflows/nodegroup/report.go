@@ -67,13 +67,7 @@ func (p *reporter) report(ctx workflow.Context) {
 	}
 	pause := 2 * p.Timing().Poll
 	if wait := pause - workflow.Now(ctx).Sub(p.reportedAt); wait > 0 && !p.isUrgent() {
-		if !p.reportTimerRuns {
-			p.reportTimerRuns = true
-			workflow.GoNamed(ctx, "report", func(ctx workflow.Context) {
-				_ = runbook.Sleep(ctx, wait, "collect changes for one report")
-				p.reportTimerRuns, p.dirty = false, true
-			})
-		}
+		collect(ctx, p.group, &p.reportTimerRuns, wait, "report")
 		return
 	}
 	for _, m := range r.Members {

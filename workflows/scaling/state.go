@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -28,11 +29,11 @@ type State struct {
 	FromMemo bool
 }
 
-// FactsOf returns the facts of a group with this input.
+// FactsOf returns the facts of a group with this input. A provision time of zero means the default.
 func FactsOf(in api.GroupInput, template *cluster.NodeTemplate, provision time.Duration) api.GroupFacts {
 	return api.GroupFacts{
 		Cluster: in.Cluster, Group: in.Group, Role: in.Role, Cloud: in.Cloud, Zone: in.Zone, Flavor: in.Flavor, Min: in.Min, Max: in.Max,
-		Template: template, Autoscaling: in.Autoscaling, Standalone: in.Standalone != nil, Provision: provision,
+		Template: template, Autoscaling: in.Autoscaling, Standalone: in.Standalone != nil, Provision: cmp.Or(provision, wire.DefaultTiming().Provision),
 	}
 }
 
