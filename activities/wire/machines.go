@@ -25,8 +25,8 @@ type MemberFact struct {
 	Public     string             `json:"public,omitempty"`
 	Private    string             `json:"private,omitempty"`
 	ProviderID string             `json:"providerID,omitempty"`
-	// Fresh machines were created recently: since reads of the cloud may lag, one that is not
-	// found may exist.
+	// Fresh machines are not reported as missing. They were created recently, and reads of the cloud
+	// may lag; or their group would not act on the report.
 	Fresh bool `json:"fresh,omitempty"`
 	// Joined means that the Node object exists.
 	Joined bool `json:"joined,omitempty"`

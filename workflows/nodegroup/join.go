@@ -38,7 +38,9 @@ func (w *joinWatch) joiningMembers(now time.Time) []wire.MemberFact {
 	return w.memberFacts(func(m *api.Member) wire.MemberFact {
 		return wire.MemberFact{
 			ID: m.ID, CloudID: m.CloudID, Name: m.Name, State: m.CloudState, Public: m.Address, Private: m.Private,
-			ProviderID: m.ProviderID, Fresh: w.createdRecently(m, now), Joined: m.Phase == api.MemberJoined,
+			ProviderID: m.ProviderID, Joined: m.Phase == api.MemberJoined,
+			// A kept or leased member stays without its machine, so that report would end every watch at once.
+			Fresh: w.createdRecently(m, now) || m.Kept || m.Lease != nil,
 		}
 	}, api.MemberBooting, api.MemberJoined)
 }

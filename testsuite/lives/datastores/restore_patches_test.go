@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/lives"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // losesPlanesToAPatch records a patch with which a component exits, and loses all control planes. The file is corrected afterwards.
@@ -81,6 +82,10 @@ func TestPatchThatStopsTheAPI(t *testing.T) {
 		s.does("cancel demo")
 		s.Slowly("the run ends", s.Idle)
 		s.corrects(again, survivors)
+		// With SQLite, the group keeps a control plane that was never ready, and whose machine is gone.
+		if n := s.Temporal.Actions()[api.TypeScaleNodeGroup]; n > 2000 {
+			s.T.Errorf("the groups have made %d actions, so one repeats a call without a pause", n)
+		}
 	}
 	for name, story := range map[string]func(*stricken, string){"recover": recovers, "restore": restores} {
 		for _, component := range []string{upgradeplan.ComponentAPIServer, components.Etcd} {
