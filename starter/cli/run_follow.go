@@ -27,8 +27,6 @@ type View interface {
 	progress(p api.Progress)
 	// notice shows a line that is not part of the run.
 	notice(text string)
-	// tick is called often, so that elapsed times move.
-	tick()
 	// end is called once; nothing is shown afterwards.
 	End()
 }
@@ -150,8 +148,11 @@ func Watch(ctx context.Context, ask func(context.Context) Answer, done <-chan er
 	defer stop()
 	answers := make(chan Answer)
 	go poll(polling, ask, answers)
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
+	var frames <-chan time.Time
+	screen, redraws := v.(*screenView)
+	if redraws {
+		frames = time.Tick(redrawEvery)
+	}
 	answered, warned := time.Now(), false
 	check := time.NewTimer(0)
 	defer check.Stop()
@@ -188,8 +189,8 @@ func Watch(ctx context.Context, ask func(context.Context) Answer, done <-chan er
 				warned = true
 				v.notice(w.Silence(ctx, ans.Err))
 			}
-		case <-tick.C:
-			v.tick()
+		case <-frames:
+			screen.draw()
 		}
 	}
 }

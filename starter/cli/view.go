@@ -75,8 +75,7 @@ func (v *lineView) notice(text string) {
 	v.print(e)
 }
 
-func (v *lineView) tick() {}
-func (v *lineView) End()  {}
+func (v *lineView) End() {}
 
 // QuietView shows only why a run waits or is blocked.
 type QuietView struct {
@@ -96,7 +95,6 @@ func (v *QuietView) progress(p api.Progress) {
 }
 
 func (v *QuietView) notice(text string) { fmt.Fprintln(v.Out, phrase.Printable(text)) }
-func (v *QuietView) tick()              {}
 
 // End implements View.
 func (v *QuietView) End() {}
@@ -110,7 +108,6 @@ type screenView struct {
 	last  api.Progress
 	note  string
 	lines int // of the frame on the screen
-	drawn time.Time
 	begun time.Time
 }
 
@@ -126,12 +123,6 @@ func (v *screenView) notice(text string) {
 
 // redrawEvery is the time between two frames, short enough for elapsed times.
 const redrawEvery = 250 * time.Millisecond
-
-func (v *screenView) tick() {
-	if time.Since(v.drawn) >= redrawEvery {
-		v.draw()
-	}
-}
 
 func (v *screenView) End() { v.draw() }
 
@@ -156,5 +147,5 @@ func (v *screenView) draw() {
 	for _, l := range lines {
 		fmt.Fprintln(v.out, l)
 	}
-	v.lines, v.drawn = len(lines), now
+	v.lines = len(lines)
 }
