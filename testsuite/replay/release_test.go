@@ -122,6 +122,7 @@ func TestOlderRunsAreRefused(t *testing.T) {
 		if !strings.HasPrefix(h.name, "release2-life/group-") {
 			continue
 		}
+		h.History = h.copy()
 		start := h.Events[0].GetWorkflowExecutionStartedEventAttributes()
 		start.Memo = &commonpb.Memo{Fields: map[string]*commonpb.Payload{api.MemoTakeover: {}}}
 		if err, want := newRegistry(t).run(h.copy()), start.GetContinuedExecutionRunId() == ""; h.isOlder(t) != want || (err != nil) != want {

@@ -75,9 +75,15 @@ func (h history) kind() string {
 
 func (h history) copy() *historypb.History { return proto.CloneOf(h.History) }
 
+// recorded is read once, since that takes seconds. Tests change only copies.
+var recorded []history
+
 func histories(t *testing.T) []history {
 	t.Helper()
-	return historiesIn(t, filepath.Join("histories", "*"))
+	if recorded == nil {
+		recorded = historiesIn(t, filepath.Join("histories", "*"))
+	}
+	return recorded
 }
 
 func historiesIn(t *testing.T, folders string) []history {
