@@ -80,11 +80,7 @@ func (l *Life) PauseInDrain(group string) {
 func ByHand(t *testing.T, f File, story func(*Life)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := NewLife(t, nil)
-		defer func() {
-			if t.Failed() || testing.Verbose() {
-				t.Log(l.Story())
-			}
-		}()
+		defer l.LogStory()
 		l.Deliver(f)
 		l.Await("the cluster is ready", func() bool { return l.Steady })
 		story(l)
@@ -115,21 +111,9 @@ func (l *Life) IsPaused(group string) bool {
 	return strings.Contains(l.Run("group", Demo+"/"+group, "-o", "json").Out, `"paused"`)
 }
 
-// AfterCreation runs a fixed story on a cluster that people have created by hand.
+// AfterCreation is ByHand in a subtest.
 func AfterCreation(t *testing.T, name string, f File, story func(*Life)) {
-	t.Run(name, func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			l := NewLife(t, nil)
-			defer func() {
-				if t.Failed() {
-					t.Log(l.Story())
-				}
-			}()
-			l.Deliver(f)
-			l.Await("the cluster is ready", func() bool { return l.Steady })
-			story(l)
-		})
-	})
+	t.Run(name, func(t *testing.T) { ByHand(t, f, story) })
 }
 
 // ApplyNow applies a file. That has to end with exit code 0, and with a healthy cluster that is as the file says.

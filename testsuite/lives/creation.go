@@ -19,11 +19,7 @@ func BeforeCreation(t *testing.T, name string, story func(*Life)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := NewLife(t, nil)
-			defer func() {
-				if t.Failed() {
-					t.Log(l.Story())
-				}
-			}()
+			defer l.LogStory()
 			story(l)
 		})
 	})

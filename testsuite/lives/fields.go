@@ -49,11 +49,7 @@ func FromInit(t *testing.T, c InitCloud, flags string, story func(*Initial)) {
 		network := http.DefaultTransport
 		http.DefaultTransport = &s.Hook
 		t.Cleanup(func() { http.DefaultTransport = network })
-		defer func() {
-			if t.Failed() {
-				t.Log(s.Story())
-			}
-		}()
+		defer s.LogStory()
 		s.ProvideChart()
 		own := Boxes(When(c == InitPool, 10))
 		for i := range own {

@@ -92,11 +92,7 @@ func InFleet(t *testing.T, start time.Time, waves string, members map[string]*Me
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(max(time.Until(start), 0))
 		f := NewFleetLife(NewLife(t, nil), waves, members)
-		defer func() {
-			if t.Failed() || testing.Verbose() {
-				t.Log(f.Story(), f.Run("fleet", "show", Fleet).Out)
-			}
-		}()
+		defer f.LogStory("fleet", "show", Fleet)
 		f.Create()
 		story(f)
 	})

@@ -181,8 +181,8 @@ func (l *Life) RunWith(input string, args ...string) Answer {
 	var out, errOut strings.Builder
 	store := l.World.StoreOptions()
 	systems := starter.Systems{
-		Temporal: append(slices.Clone(l.Dial), l.Temporal.DialOption()), NodeConfig: l.World.Talos().Config, Hardware: l.World.Talos().Hardware,
-		Import: l.Imports, Inspect: l.World.Inspect(l.Logs),
+		Temporal:   append(slices.Clone(l.Dial), l.Temporal.Pacing(), l.Temporal.DialOption()),
+		NodeConfig: l.World.Talos().Config, Hardware: l.World.Talos().Hardware, Import: l.Imports, Inspect: l.World.Inspect(l.Logs),
 	}
 	args = append([]string{"--store", store.URL, "--store-key", store.Key, "--address", "127.0.0.1:1", "--namespace", "default"}, args...)
 	code := systems.Run(ctx, args, strings.NewReader(input), &out, &errOut)

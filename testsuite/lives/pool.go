@@ -74,11 +74,7 @@ func NewPool(t *testing.T, c PoolCluster, all []world.Box) *Pool {
 func OnPool(t *testing.T, c PoolCluster, all []world.Box, story func(*Pool)) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(t, c, all)
-		defer func() {
-			if t.Failed() {
-				t.Log(p.Story(), p.Run("machines", "list").Out)
-			}
-		}()
+		defer p.LogStory("machines", "list")
 		story(p)
 		p.keepsPromises()
 	})

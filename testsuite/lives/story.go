@@ -19,6 +19,16 @@ func (l *Life) Say(format string, args ...any) int {
 	return len(l.diary) - 1
 }
 
+// LogStory logs the story of a test that has failed, and the output of a command if there is one.
+func (l *Life) LogStory(command ...string) {
+	if !l.T.Failed() {
+		return
+	}
+	if l.T.Log(l.Story()); len(command) > 0 {
+		l.T.Log(l.Run(command...).Out)
+	}
+}
+
 // Story tells the steps. After a failure it has what Ichor did in between, and the state at the end.
 func (l *Life) Story() string {
 	all, end := slices.Clone(l.diary), ""

@@ -28,11 +28,7 @@ type applyStory struct {
 func tellApplyStory(t *testing.T, f lives.File, create string, story func(*applyStory)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &applyStory{Life: lives.NewLife(t, nil)}
-		defer func() {
-			if t.Failed() {
-				t.Log(s.Story())
-			}
-		}()
+		defer s.LogStory()
 		var err error
 		s.spec, _, err = decode.Cluster([]byte(f.String()))
 		s.Must(err)

@@ -37,11 +37,7 @@ type troubled struct {
 func withTroubledDatabase(t *testing.T, f lives.File, story func(troubled)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := troubled{Life: lives.NewLife(t, nil)}
-		defer func() {
-			if t.Failed() {
-				t.Log(l.Story())
-			}
-		}()
+		defer l.LogStory()
 		if f.Pool {
 			t.Chdir(t.TempDir())
 			l.ProvidePool()

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	historypb "go.temporal.io/api/history/v1"
 	"go.temporal.io/sdk/client"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -36,7 +38,9 @@ func publishedWithOtherEtcd(l *lives.Life, name, patch string) cluster.Cluster {
 func wantNoPassword(l *lives.Life, texts ...string) {
 	l.T.Helper()
 	for _, r := range l.Temporal.Runs() {
-		texts = append(texts, fmt.Sprint(l.Temporal.History(r.RunID)))
+		history, err := proto.Marshal(&historypb.History{Events: l.Temporal.History(r.RunID)})
+		l.Must(err)
+		texts = append(texts, string(history))
 	}
 	if slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(s, lives.DatabasePassword) }) {
 		l.T.Fatal("a message or a history has the password")

@@ -32,11 +32,7 @@ type moving struct {
 func withMovingDatabase(t *testing.T, f lives.File, story func(*moving)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &moving{Life: lives.NewLife(t, nil)}
-		defer func() {
-			if t.Failed() {
-				t.Log(l.Story())
-			}
-		}()
+		defer l.LogStory()
 		l.File, l.database = f, l.World.AddDatabase(lives.MovingHost, lives.DatabasePassword)
 		l.refer(lives.MovingHost, lives.DatabasePassword)
 		l.useImage("v1")

@@ -46,11 +46,7 @@ func TestLargeFleet(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2026, time.December, 1, 0, 0, 0, 0, time.UTC))) // the support of v1.34 has ended
 		f := lives.NewFleetLife(lives.NewLife(t, nil), lives.WavesFile("{name: test, labels: {env: test}, soak: 1m}",
 			"{name: rest, soak: 1m, maxParallel: 50%}"), members)
-		defer func() {
-			if t.Failed() {
-				t.Log(f.Story(), f.Run("fleet", "show", lives.Fleet).Out)
-			}
-		}()
+		defer f.LogStory("fleet", "show", lives.Fleet)
 		f.Base = base(0)
 		f.Create()
 		f.Must(f.World.Store().Versions().PutTalos(t.Context(), live.TalosReleases{Versions: lives.TalosVersions, Read: time.Now()}))

@@ -24,11 +24,7 @@ func patched(f *lives.FleetLife, names ...string) (got []string) {
 func inFleetWithBase(t *testing.T, waves string, base lives.Member, members map[string]*lives.Member, story func(*lives.FleetLife)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := lives.NewFleetLife(lives.NewLife(t, nil), waves, members)
-		defer func() {
-			if t.Failed() {
-				t.Log(f.Story(), f.Run("fleet", "show", lives.Fleet).Out)
-			}
-		}()
+		defer f.LogStory("fleet", "show", lives.Fleet)
 		_, spec, _ := strings.Cut(base.Text("any"), "spec:")
 		f.Base = lives.BaseHead + "spec:" + spec
 		f.Create()

@@ -22,11 +22,7 @@ func TestOnePreview(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := lives.NewLife(t, nil)
-				defer func() {
-					if t.Failed() {
-						t.Log(l.Story())
-					}
-				}()
+				defer l.LogStory()
 				l.ProvideChart()
 				if l.OnPool = onPool; onPool {
 					l.ProvidePool()

@@ -36,6 +36,7 @@ func (r *run) record(attributes proto.Message, from ...proto.Message) int64 {
 	e := &historypb.HistoryEvent{EventId: int64(len(r.events)) + 1, EventTime: timestamppb.Now(), EventType: kind.typ}
 	e.ProtoReflect().Set(kind.field, protoreflect.ValueOfMessage(m))
 	r.events = append(r.events, e)
+	r.recorded++
 	r.bytes += int64(proto.Size(e))
 	if r.isBilled(e) {
 		r.bill(1)

@@ -2,11 +2,13 @@ package temporal
 
 import (
 	"context"
+	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
 	querypb "go.temporal.io/api/query/v1"
 	"go.temporal.io/api/serviceerror"
 	api "go.temporal.io/api/workflowservice/v1"
+	"google.golang.org/grpc"
 )
 
 // query is a query that waits for a worker's answer.
@@ -66,4 +68,31 @@ func (c *connection) answerQuery(_ context.Context, in *api.RespondQueryTaskComp
 	}
 	q.answer = in
 	return &api.RespondQueryTaskCompletedResponse{}, nil
+}
+
+// Pacing is for a client that polls. While no history grows, a query has the same answer, so from its third time it waits for news, for up
+// to four seconds. The option must come before DialOption.
+func (s *Server) Pacing() grpc.DialOption {
+	const pause = 4 * time.Second
+	c, known, asked := &connection{Server: s}, 0, map[string]int{}
+	pace := func(ctx context.Context, question string) {
+		if known != s.recorded {
+			known, asked = s.recorded, map[string]int{}
+		}
+		end, limited := ctx.Deadline()
+		if asked[question]++; asked[question] < 3 || limited && time.Until(end) < pause+time.Second/2 {
+			return
+		}
+		asked = map[string]int{question: 2} // the other queries of this poll do not wait, too
+		ctx, cancel := context.WithTimeout(ctx, pause)
+		defer cancel()
+		_ = c.await(ctx, func() bool { return known != s.recorded }) // the query follows anyway
+	}
+	return grpc.WithChainUnaryInterceptor(
+		func(ctx context.Context, method string, in, out any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			if q, is := in.(*api.QueryWorkflowRequest); is {
+				s.change(func() { pace(ctx, q.GetExecution().GetWorkflowId()+" "+q.GetQuery().GetQueryType()) })
+			}
+			return next(ctx, method, in, out, cc, opts...)
+		})
 }

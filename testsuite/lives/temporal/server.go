@@ -42,6 +42,7 @@ type Server struct {
 	retained  map[string]*run // by run id
 	current   map[string]*run // by workflow id
 	schedules map[string]*schedule
+	recorded  int // events of all runs
 
 	// What waits for a worker, oldest first.
 	workflowTasks []*run

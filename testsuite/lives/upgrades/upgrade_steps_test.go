@@ -39,11 +39,7 @@ func upgradeSpec(controlPlanes int, kubernetes string) string {
 func tellOfUpgrades(t *testing.T, spec string, steps ...func(*upgradeStory)) {
 	synctest.Test(t, func(t *testing.T) {
 		u := &upgradeStory{Life: lives.NewLife(t, nil), spec: spec}
-		defer func() {
-			if t.Failed() {
-				t.Log(u.Story())
-			}
-		}()
+		defer u.LogStory()
 		u.command(spec, 0, "provision -f -")
 		for _, step := range steps {
 			u.look()

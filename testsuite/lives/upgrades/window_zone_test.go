@@ -21,11 +21,7 @@ func TestWindowInLocalTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2000, time.March, 25, 20, 30, 0, 0, time.UTC)))
 		l := lives.NewLife(t, nil)
-		defer func() {
-			if t.Failed() {
-				t.Log(l.Story())
-			}
-		}()
+		defer l.LogStory()
 		l.Deliver(lives.File{Planes: 1, Max: 3})
 		l.Await("the cluster is ready", func() bool { return l.Steady })
 		f := l.File
