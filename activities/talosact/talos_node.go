@@ -64,6 +64,7 @@ type PullComponentsInput struct {
 // PullComponentImages makes a node pull the images of Kubernetes for a stage, so that its
 // components restart without waiting for a registry. Images that it has are skipped.
 func (a *Talos) PullComponentImages(ctx context.Context, in PullComponentsInput) error {
+	defer attempt.Heartbeat(ctx, "pulling images")() // each pull may end before its first heartbeat
 	r, bundle, err := activities.OpenRenderer(ctx, a.Store, a.Configs, in.Ref, &in.Stage)
 	if err != nil {
 		return err
