@@ -15,9 +15,11 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
 // checkBatch has problems with the groups, the node "w150" and etcd, and a budget that holds the node "x".
@@ -70,5 +72,24 @@ func TestCheckUpgradeInBatches(t *testing.T) {
 				t.Errorf("%s: %s", name, diff)
 			}
 		})
+	}
+}
+
+func TestObserveNodesInBatches(t *testing.T) {
+	var sizes []int
+	env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
+	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute})
+	env.RegisterActivityWithOptions(func(_ context.Context, in talosact.ObserveNodesInput) (talosact.ObserveNodesResult, error) {
+		sizes = append(sizes, len(in.Nodes))
+		return talosact.ObserveNodesResult{Nodes: make([]upgradeplan.UpgradeNode, len(in.Nodes)), Missing: []string{"w"}}, nil
+	}, activity.RegisterOptions{Name: "ObserveNodes"})
+	env.ExecuteWorkflow(func(ctx workflow.Context) (talosact.ObserveNodesResult, error) {
+		d := &Caller{}
+		return d.ObserveNodes(ctx, d.Short("read"), talosact.ObserveNodesInput{Nodes: make([]wire.UpgradeTarget, 2*NodesPerCall+1)})
+	})
+	var got talosact.ObserveNodesResult
+	err := env.GetWorkflowResult(&got)
+	if err != nil || !slices.Equal(sizes, []int{NodesPerCall, NodesPerCall, 1}) || len(got.Nodes) != 2*NodesPerCall+1 || len(got.Missing) != 3 {
+		t.Errorf("calls with %v nodes have read %d, and miss %v: %v", sizes, len(got.Nodes), got.Missing, err)
 	}
 }

@@ -25,6 +25,9 @@ type connection struct {
 
 	identity, queue string    // of the worker, from its first poll
 	left            time.Time // when the worker stopped to take tasks
+
+	padded  string // the id of a workflow
+	padding int64
 }
 
 type handler func(c *connection, ctx context.Context, in proto.Message) (proto.Message, error)

@@ -78,12 +78,21 @@ func (r *run) taskFor(token string) *api.PollWorkflowTaskQueueResponse {
 	}
 }
 
+// Pad tells the worker from now on that each history of one workflow is larger by so many bytes.
+func (w *Worker) Pad(id string, bytes int64) {
+	c := w.connection
+	c.change(func() { c.padded, c.padding = id, bytes })
+}
+
 func (r *run) startTask(c *connection) *api.PollWorkflowTaskQueueResponse {
-	task := r.task
+	task, size := r.task, r.bytes
+	if c.padded == r.id {
+		size += c.padding
+	}
 	task.token = r.token(r)
 	task.started = r.record(&historypb.WorkflowTaskStartedEventAttributes{
-		ScheduledEventId: task.scheduled, Identity: c.identity, HistorySizeBytes: r.bytes,
-		SuggestContinueAsNew: len(r.events) >= suggestedEvents || r.bytes >= suggestedBytes,
+		ScheduledEventId: task.scheduled, Identity: c.identity, HistorySizeBytes: size,
+		SuggestContinueAsNew: len(r.events) >= suggestedEvents || size >= suggestedBytes,
 	})
 	task.timeout = r.after(r.began.GetWorkflowTaskTimeout().AsDuration(), func() {
 		if r.task != task {

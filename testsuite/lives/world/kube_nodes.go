@@ -141,18 +141,28 @@ func (k kubeAPI) ReleaseNode(ctx context.Context, name, holder string) error {
 	}))
 }
 
-// drain has the id of all rounds of a drain, and the time of the first.
+// drain has the id of all rounds of a drain, the time of the first, and the options of the last.
 type drain struct {
-	id    string
-	began time.Time
+	id      string
+	began   time.Time
+	options cluster.DrainOptions
+}
+
+// DrainOptions returns those with which a node was last drained.
+func (w *World) DrainOptions(node string) cluster.DrainOptions {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.drains[node].options
 }
 
 // DrainRound evicts a pod that is not ready whatever the budget allows, as the policy AlwaysAllow does.
 func (k kubeAPI) DrainRound(ctx context.Context, d live.Drain) (out live.DrainState, err error) {
 	err = k.changeNode(ctx, d.Node, func(s *kubeState, n *nodeObject) error {
-		if k.w.drains[n.Name].id != d.ID {
-			k.w.drains[n.Name] = drain{d.ID, time.Now()}
+		began := time.Now()
+		if last := k.w.drains[n.Name]; last.id == d.ID {
+			began = last.began
 		}
+		k.w.drains[n.Name] = drain{d.ID, began, d.Options}
 		switch protected := k.w.faults[PodsHaveEmptyDirs] && !d.Options.DeleteEmptyDir; {
 		case !n.pod:
 		case protected && !d.Final:

@@ -5,6 +5,11 @@ func (w *World) BreakKubelet(name string) {
 	w.strike(name, func(m *machine) { m.brokenKubelet = true })
 }
 
+// MendKubelet takes BreakKubelet back.
+func (w *World) MendKubelet(name string) {
+	w.changeNamed([]string{name}, func(m *machine) { m.brokenKubelet = false })
+}
+
 // Unroute takes the route to one address of a machine API from the worker, and not from commands. An empty one gives it back.
 func (w *World) Unroute(address string) { w.change(func() { w.unrouted = address }) }
 
