@@ -156,7 +156,7 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 	}
 	s.Kube.RefreshControllerObjects(ctx, rec, p)
 	s.Kube.ReconcilePool(ctx, p, cloud.Owner{Cluster: rec.Ref})
-	machines, err := p.ListMachines(cloud.ForComparison(ctx), cloud.Owner{Cluster: rec.Ref})
+	machines, err := p.ListMachines(ctx, cloud.Owner{Cluster: rec.Ref})
 	if err != nil {
 		return out, err
 	}

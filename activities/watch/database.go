@@ -102,7 +102,7 @@ func (w *Watch) protectWorkers(ctx context.Context, rec cluster.Record, wentBack
 	if err != nil {
 		return err
 	}
-	machines, err := p.ListMachines(cloud.ForComparison(ctx), cloud.Owner{Cluster: rec.Ref})
+	machines, err := p.ListMachines(ctx, cloud.Owner{Cluster: rec.Ref})
 	if err != nil {
 		return err
 	}

@@ -94,7 +94,7 @@ func (w *Watch) deleted(ctx context.Context, owner cloud.Owner, members []activi
 	if err != nil {
 		return nil, err
 	}
-	machines, err := p.ListMachines(cloud.ForComparison(ctx), owner)
+	machines, err := p.ListMachines(ctx, owner)
 	if err != nil {
 		return nil, err
 	}

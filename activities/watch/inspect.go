@@ -58,7 +58,7 @@ func (r InspectGroupResult) Agrees() bool {
 }
 
 // InspectGroup compares the known members of a node group with the cloud and with Kubernetes,
-// once. It changes nothing but what ReconcilePool does, and the recorded addresses of control planes.
+// once. It changes nothing but what ReconcilePool and cloud.Retagger do, and the recorded addresses of control planes.
 // When the Kubernetes API cannot be read, the result has the reason
 // and the differences from the cloud. Errors: those of the cloud; Unauthorized when machines are
 // missing and the account may be another one than the cluster's.
@@ -79,7 +79,7 @@ func (w *Watch) inspect(ctx context.Context, in InspectGroupInput) (InspectGroup
 		}
 		w.Kube.ReconcilePool(ctx, p, owner)
 	}
-	machines, err := p.ListMachines(cloud.ForComparison(ctx), in.Owner)
+	machines, err := p.ListMachines(ctx, in.Owner)
 	if err != nil {
 		return out, err
 	}
@@ -120,6 +120,11 @@ func (w *Watch) inspect(ctx context.Context, in InspectGroupInput) (InspectGroup
 	out.Duplicates, out.Unknown = unmatched(machines, in.Known, out.Missing)
 	if out.NotReady, out.Observed, err = w.checkNodes(ctx, in.Kube, running, in.Models); err != nil {
 		out.Unseen = err.Error()
+	}
+	if r, ok := p.(cloud.Retagger); ok {
+		ctx, cancel := context.WithTimeout(ctx, attempt.FactsTimeout) // the next comparison goes on
+		defer cancel()
+		r.Retag(ctx, in.Owner)
 	}
 	return out, nil
 }

@@ -254,7 +254,7 @@ func updateMachines(ctx context.Context, p cloud.Provider, owner cloud.Owner, fa
 			unconnected = err.Error()
 		}
 	}
-	ms, err := p.ListMachines(cloud.ForComparison(batch), owner)
+	ms, err := p.ListMachines(batch, owner)
 	if err != nil {
 		return nil, err
 	}

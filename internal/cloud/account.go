@@ -29,6 +29,12 @@ type TagSpeller interface {
 	SpellTag(key string) string
 }
 
+// Retagger is implemented by clouds on which an earlier release has spelt the keys of tags differently. Their lists find both spellings.
+type Retagger interface {
+	// Retag gives the resources of the owner's cluster today's keys. It sends no request unless a list has found others, and logs its errors.
+	Retag(ctx context.Context, owner Owner)
+}
+
 // TagKey returns the key of a tag as users see and write it on a cloud.
 func TagKey(p Provider, key string) string {
 	if s, ok := p.(TagSpeller); ok {

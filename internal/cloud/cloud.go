@@ -29,7 +29,7 @@ type Provider interface {
 	// exist. It wraps a Refusal if the cloud has deleted the machine instead of starting it.
 	GetMachine(ctx context.Context, ref MachineRef) (Machine, error)
 	// ListMachines returns all machines of the owner, sorted by name, or an error; never a part of
-	// them, except as ForComparison says.
+	// them.
 	ListMachines(ctx context.Context, owner Owner) ([]Machine, error)
 	// DeleteMachine requests the deletion of a machine and reports whether it is gone. It is called
 	// until it returns true, which it does for a machine that does not exist.

@@ -25,7 +25,7 @@ func (m *machines) AdoptMachines(ctx context.Context, req cloud.AdoptRequest) ([
 	if err := req.Valid(op); err != nil {
 		return nil, err
 	}
-	have, err := listTagged(ctx, m.calls, "servers", m.sdk.Servers, req.Tag.Key, req.Tag.Value)
+	have, err := listTagged(ctx, m.account, "servers", m.sdk.Servers, req.Tag.Key, req.Tag.Value)
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func (c *testCloud) ensure(ctx context.Context, p cloud.Provider, id string, cre
 	return p.EnsureMachine(ctx, cloud.EnsureMachineRequest{Spec: c.Machine(batchOwner, id), UserData: c.UserData(), Create: create})
 }
 
-// A complete list is two requests, one for each form of the tags' keys.
+// The first two lists are two requests each, one for each form of the tags' keys.
 func TestMachinesOfABatchShareTheirLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newCloud(t).(*testCloud)
@@ -65,7 +65,7 @@ func TestMachinesOfABatchShareTheirLists(t *testing.T) {
 			}
 			all.Wait()
 			reads, deletes := c.serverRequests(http.MethodGet), c.serverRequests(http.MethodDelete)
-			if gone.Load() != wantGone || reads != 2*(round+2) || deletes != len(refs) {
+			if gone.Load() != wantGone || reads != 4+round || deletes != len(refs) {
 				t.Errorf("round %d: %d are gone after %d reads and %d deletes", round, gone.Load(), reads, deletes)
 			}
 		}

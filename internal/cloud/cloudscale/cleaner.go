@@ -91,7 +91,7 @@ type subnetAddress struct{ subnet, address string }
 
 func (p *Provider) nodeAddresses(ctx context.Context, owner cloud.Owner) (*nodeAddresses, error) {
 	out := &nodeAddresses{servers: map[subnetAddress]bool{}, alone: map[string]bool{}}
-	subnets, err := listTagged(ctx, p.calls, "subnets", p.sdk.Subnets, cluster.TagCluster, owner.Cluster.UID)
+	subnets, err := listTagged(ctx, p.account, "subnets", p.sdk.Subnets, cluster.TagCluster, owner.Cluster.UID)
 	if err != nil {
 		return nil, err
 	}

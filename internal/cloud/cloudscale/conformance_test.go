@@ -38,10 +38,12 @@ type testCloud struct {
 }
 
 // newCloud serves a project in memory, for a test in simulated time.
-func newCloud(t *testing.T) cloudtest.Cloud {
+func newCloud(t *testing.T) cloudtest.Cloud { t.Helper(); return loadCloud(t, "") }
+
+func loadCloud(t *testing.T, saved string) *testCloud {
 	t.Helper()
 	network := &memnet.Network{}
-	d, err := devcloud.Start(t.Context(), devcloud.Options{Speed: speed, Net: network})
+	d, err := devcloud.Start(t.Context(), devcloud.Options{Speed: speed, Net: network, Saved: saved})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +113,7 @@ func (c *testCloud) UserData() secrets.Value { return secrets.NewValue([]byte("v
 func (c *testCloud) ResourceCounts(uid string) map[string]int {
 	w, out := c.Cloudscale(), map[string]int{}
 	count := func(kind string, tags map[string]string) {
-		if tags["ichor_cluster"] == uid || tags[cluster.TagCluster] == uid {
+		if tags["ichor_cluster"] == uid {
 			out[kind]++
 		}
 	}

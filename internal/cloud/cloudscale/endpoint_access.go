@@ -182,19 +182,13 @@ func (e *endpoint) setAllowed(ctx context.Context, op string, l *sdk.LoadBalance
 	return false, err
 }
 
-// listener returns the cluster's listener, or nil. A cluster has one, and its tags never change, so the older keys are asked for last.
+// listener returns the cluster's listener, or nil.
 func (e *endpoint) listener(ctx context.Context, owner cloud.Owner) (*sdk.LoadBalancerListener, error) {
-	for _, key := range []string{plainKey(cluster.TagCluster), cluster.TagCluster} {
-		found, err := listKey(ctx, e.calls, "listeners", e.sdk.LoadBalancerListeners, key, owner.Cluster.UID)
-		// If the API refuses the older key as a filter, no listener has it.
-		if err != nil && (key != cluster.TagCluster || !fault.Is(err, fault.Invalid)) {
-			return nil, err
-		}
-		for i, l := range found {
-			if l.Tags[cluster.TagCluster] == owner.Cluster.UID && l.Tags[cluster.TagKind] == kindListener {
-				return &found[i], nil
-			}
+	found, err := listTagged(ctx, e.account, "listeners", e.sdk.LoadBalancerListeners, cluster.TagCluster, owner.Cluster.UID)
+	for i, l := range found {
+		if l.Tags[cluster.TagCluster] == owner.Cluster.UID && l.Tags[cluster.TagKind] == kindListener {
+			return &found[i], nil
 		}
 	}
-	return nil, nil
+	return nil, err
 }

@@ -59,7 +59,7 @@ func TestLookupsOfTheListener(t *testing.T) {
 		standalone    bool
 		reads, ranges int
 	}{
-		"today's keys":        {prefix: "ichor_", reads: 2, ranges: 2},
+		"today's keys":        {prefix: "ichor_", reads: 3, ranges: 2}, // the first lookup proves that none has the older keys
 		"older keys":          {prefix: cluster.TagPrefix, reads: 4, ranges: 2},
 		"a stand-alone group": {prefix: "ichor_", standalone: true, ranges: 1},
 	} {

@@ -63,14 +63,15 @@ func TestNodesShareChangesOfTheListener(t *testing.T) {
 	address := func(i int) string { return fmt.Sprint("203.0.113.", 100+i) }
 	for name, tc := range map[string]struct {
 		before []string
-		calls  []string // without a listener by today's key of tags, the older key is asked for
+		calls  []string
 	}{
 		"restricted": {[]string{"192.0.2.0/24"}, []string{"GET", "PATCH", "GET"}},
-		"open":       {nil, []string{"GET", "GET"}},
+		"open":       {nil, []string{"GET"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := &listenerServer{t: t, allowed: tc.before}
 			p := open(t, s)
+			p.noOlder.Store("listeners "+cluster.TagCluster+"=u1", true)
 			all := slices.Clone(tc.before)
 			for i := 0; len(tc.before) > 0 && i < nodes; i++ {
 				all = append(all, address(i)+"/32")

@@ -103,6 +103,7 @@ func (s *images) findImage(ctx context.Context, req cloud.EnsureImageRequest) (c
 	if err != nil {
 		return result, err
 	}
+	s.retag(ctx, cluster.TagImage, req.Spec.Name, "custom-images")
 	have = slices.DeleteFunc(have, func(i imported) bool { return i.State == cloud.ImageFailed })
 	if len(have) == 0 {
 		return result, nil
@@ -149,11 +150,11 @@ func copyMarks(to, from sdk.TagMap) {
 // tagged lists imports and images with one tag. It lists imports first: an import that ends in
 // between is then found as an image.
 func (s *images) tagged(ctx context.Context, key, value string) ([]imported, error) {
-	imports, err := listTagged(ctx, s.calls, "image imports", s.sdk.CustomImageImports, key, value)
+	imports, err := listTagged(ctx, s.account, "image imports", s.sdk.CustomImageImports, key, value)
 	if err != nil {
 		return nil, err
 	}
-	list, err := listTagged(ctx, s.calls, "images", s.sdk.CustomImages, key, value)
+	list, err := listTagged(ctx, s.account, "images", s.sdk.CustomImages, key, value)
 	if err != nil {
 		return nil, err
 	}

@@ -32,8 +32,7 @@ func newMachines(a *account, e *endpoint) *machines {
 		func(ctx context.Context, uids []string) ([]sdk.Server, error) {
 			found := make([][]sdk.Server, len(uids))
 			err := cloud.EachRead(cloud.WithReadsAtOnce(ctx), len(uids), func(i int) (err error) {
-				found[i], err = a.olderServers(ctx, uids[i])
-				found[i], err = withNewer(ctx, a.calls, "servers", a.sdk.Servers, cluster.TagCluster, uids[i], found[i], err)
+				found[i], err = listTagged(ctx, a, "servers", a.sdk.Servers, cluster.TagCluster, uids[i])
 				return err
 			})
 			return slices.Concat(found...), err
@@ -249,7 +248,7 @@ func (a *account) ListMachines(ctx context.Context, owner cloud.Owner) ([]cloud.
 	if owner.Cluster.UID == "" {
 		return nil, fault.New(fault.Internal, "list servers", "the owner has no cluster uid")
 	}
-	all, err := a.serversOfCluster(ctx, owner.Cluster.UID)
+	all, err := listTagged(ctx, a, "servers", a.sdk.Servers, cluster.TagCluster, owner.Cluster.UID)
 	if err != nil {
 		return nil, err
 	}

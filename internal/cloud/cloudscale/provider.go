@@ -76,8 +76,10 @@ type account struct {
 	sdk   *sdk.Client
 	calls *httpcall.Caller
 	log   *slog.Logger
-	// noOlder says by their uids whether clusters had no server with the older keys of tags at the last list. Only the first release sent these.
+	// noOlder has, for each list by an older key of tags, the time since when it is empty, or true once that is proven.
 	noOlder sync.Map
+	// hasOlder has each cluster.Tag that a list has found with the older key since the last retag.
+	hasOlder sync.Map
 
 	firstDocument bool
 	pacer         groupPacer

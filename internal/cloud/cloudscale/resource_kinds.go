@@ -39,12 +39,12 @@ type (
 )
 
 // newKind returns a kind for one of the SDK's services.
-func newKind[T, C any](c *httpcall.Caller, name, within string, s service[T, C], view func(*T) item,
+func newKind[T, C any](a *account, name, within string, s service[T, C], view func(*T) item,
 	build func(cloud.EnsureResourceRequest, *sdk.TagMap) (*C, error),
 ) kind {
-	k := kind{Name: name, Within: within, Deletion: deletions[name]}
+	c, k := a.calls, kind{Name: name, Within: within, Deletion: deletions[name]}
 	k.List = func(ctx context.Context, o cloud.Owner) ([]item, error) {
-		all, err := listTagged(ctx, c, name+"s", s, cluster.TagCluster, o.Cluster.UID)
+		all, err := listTagged(ctx, a, name+"s", s, cluster.TagCluster, o.Cluster.UID)
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +96,7 @@ var deletions = map[string]*cloud.Deletion{
 // kindsOf lists all kinds in the order of deletion: each before those that it needs.
 func kindsOf(e *endpoint) []kind {
 	c := e.sdk
-	listeners := newKind(e.calls, kindListener, kindPool, c.LoadBalancerListeners, func(l *sdk.LoadBalancerListener) item {
+	listeners := newKind(e.account, kindListener, kindPool, c.LoadBalancerListeners, func(l *sdk.LoadBalancerListener) item {
 		it := item{ID: l.UUID, Name: l.Name, Tags: l.Tags, CreatedAt: l.CreatedAt, Ready: true}
 		if it.Parent = "no pool"; l.Pool != nil {
 			it.Parent = l.Pool.UUID
@@ -114,28 +114,28 @@ func kindsOf(e *endpoint) []kind {
 	}
 	listeners.Reconcile, listeners.Compare = e.reconcileAllowed, e.compareAllowed
 	return []kind{
-		newKind(e.calls, kindFloatingIP, "", c.FloatingIPs, floatingIP, nil),
-		newKind(e.calls, kindLoadBalancer, "", c.LoadBalancers, loadBalancer, loadBalancerRequest),
-		newKind(e.calls, kindMonitor, kindPool, c.LoadBalancerHealthMonitors, func(m *sdk.LoadBalancerHealthMonitor) item {
+		newKind(e.account, kindFloatingIP, "", c.FloatingIPs, floatingIP, nil),
+		newKind(e.account, kindLoadBalancer, "", c.LoadBalancers, loadBalancer, loadBalancerRequest),
+		newKind(e.account, kindMonitor, kindPool, c.LoadBalancerHealthMonitors, func(m *sdk.LoadBalancerHealthMonitor) item {
 			return item{ID: m.UUID, Name: m.Type, Parent: m.Pool.UUID, Tags: m.Tags, CreatedAt: m.CreatedAt, Ready: true}
 		}, monitorRequest),
 		listeners,
-		newKind(e.calls, kindPool, kindLoadBalancer, c.LoadBalancerPools, func(p *sdk.LoadBalancerPool) item {
+		newKind(e.account, kindPool, kindLoadBalancer, c.LoadBalancerPools, func(p *sdk.LoadBalancerPool) item {
 			return item{ID: p.UUID, Name: p.Name, Parent: p.LoadBalancer.UUID, Tags: p.Tags, CreatedAt: p.CreatedAt, Ready: true}
 		}, poolRequest),
-		newKind(e.calls, kindVolume, "", c.Volumes, func(v *sdk.Volume) item {
+		newKind(e.account, kindVolume, "", c.Volumes, func(v *sdk.Volume) item {
 			return item{ID: v.UUID, Name: v.Name, Zone: v.Zone.Slug, Tags: v.Tags, CreatedAt: v.CreatedAt, Ready: true}
 		}, noRequest[sdk.VolumeCreateRequest]()),
-		newKind(e.calls, kindServerGroup, "", c.ServerGroups, func(g *sdk.ServerGroup) item {
+		newKind(e.account, kindServerGroup, "", c.ServerGroups, func(g *sdk.ServerGroup) item {
 			return item{ID: g.UUID, Name: g.Name, Zone: g.Zone.Slug, Tags: g.Tags, Ready: true}
 		}, serverGroupRequest),
-		newKind(e.calls, kindSubnet, kindNetwork, c.Subnets, func(s *sdk.Subnet) item {
+		newKind(e.account, kindSubnet, kindNetwork, c.Subnets, func(s *sdk.Subnet) item {
 			return item{
 				ID: s.UUID, Name: s.CIDR, Parent: s.Network.UUID, Tags: s.Tags, Ready: true,
 				Attributes: []cluster.Tag{{Key: attrCIDR, Value: s.CIDR}}, Machine: rangeParam(s.CIDR),
 			}
 		}, subnetRequest),
-		newKind(e.calls, kindNetwork, "", c.Networks, func(n *sdk.Network) item {
+		newKind(e.account, kindNetwork, "", c.Networks, func(n *sdk.Network) item {
 			return item{ID: n.UUID, Name: n.Name, Zone: n.Zone.Slug, Tags: n.Tags, CreatedAt: n.CreatedAt, Ready: true}
 		}, networkRequest),
 	}

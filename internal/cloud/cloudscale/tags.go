@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	sdk "github.com/cloudscale-ch/cloudscale-go-sdk/v8"
 
@@ -15,8 +16,8 @@ import (
 )
 
 // plainPrefix replaces cluster.TagPrefix in requests. The API does not document the characters that
-// keys of tags can have, and its known clients use letters, digits, "_" and "-" only. Older
-// releases sent the slash of cluster.TagPrefix, so resources are searched by both keys.
+// keys of tags can have, and its known clients use letters, digits, "_" and "-" only. Release 0.1.0
+// sent the slash of cluster.TagPrefix: see listTagged and Retag.
 const plainPrefix = "ichor_"
 
 // plainKey returns the key that the API gets. Keys of the user stay as they are.
@@ -72,24 +73,28 @@ func fromAPI[T any](answer *T) *T {
 // address returns the URL of a resource, which is unique.
 func address[T any](v *T) string { return reflect.ValueOf(v).Elem().FieldByName("HREF").String() }
 
-// listTagged lists resources with one tag; an empty value matches any. The API does not combine
-// filters, so callers check other tags themselves. For a key of Ichor it lists both forms, the
-// older one first: a resource whose tags are converted in between is then found, and returned once.
-func listTagged[T any](ctx context.Context, c *httpcall.Caller, what string, s lister[T], key, value string) ([]T, error) {
-	out, err := listKey(ctx, c, what, s, key, value)
-	if plainKey(key) == key {
-		return out, err
+// listTagged lists resources with one tag; an empty value matches any. The API does not combine filters, so callers check other tags
+// themselves. For a key of Ichor it lists both forms, the older one first: a resource that is retagged in between is then found, and
+// returned once. Nothing writes the older form, so it is left out after two lists that are AbsenceWindow apart have found nothing.
+func listTagged[T any](ctx context.Context, a *account, what string, s lister[T], key, value string) ([]T, error) {
+	id, began := what+" "+key+"="+value, time.Now()
+	none, _ := a.noOlder.Load(id)
+	if plainKey(key) == key || none == true {
+		return listKey(ctx, a.calls, what, s, plainKey(key), value)
 	}
-	return withNewer(ctx, c, what, s, key, value, out, err)
-}
-
-// withNewer adds the resources that have the tag with today's key to those of the list by the older one.
-func withNewer[T any](ctx context.Context, c *httpcall.Caller, what string, s lister[T], key, value string, out []T, err error) ([]T, error) {
-	// If the API refuses the older key as a filter, no resource has it.
-	if err != nil && !fault.Is(err, fault.Invalid) {
+	out, err := listKey(ctx, a.calls, what, s, key, value)
+	switch since, again := none.(time.Time); {
+	case err != nil && !fault.Is(err, fault.Invalid): // if the API refuses the older key as a filter, no resource has it
 		return nil, err
+	case len(out) > 0:
+		a.noOlder.Delete(id)
+		a.hasOlder.Store(tag(key, value), true)
+	case !again:
+		a.noOlder.LoadOrStore(id, time.Now())
+	case began.Sub(since) >= a.calls.Waits.AbsenceWindow:
+		a.noOlder.CompareAndSwap(id, since, true)
 	}
-	newer, err := listKey(ctx, c, what, s, plainKey(key), value)
+	newer, err := listKey(ctx, a.calls, what, s, plainKey(key), value)
 	if err != nil {
 		return nil, err
 	}

@@ -266,6 +266,9 @@ var internals = []section{{"Behaviour", []row{
 		return modes[cmp.Or(c.caps.Resources, c.caps.Idempotency)]
 	}},
 }}, {"Requests", []row{
-	{"", "To list the machines of a cluster", "plus one request per additional page", func(t *testing.T, c column) string { return c.listing(t) }},
+	{
+		"", "To list the machines of a cluster", "plus one request per additional page; on cloudscale.ch, [soon 1](../reference/tags.md#older-tags)",
+		func(t *testing.T, c column) string { return c.listing(t) },
+	},
 	{"", "To look up several machines at the same time", "", func(t *testing.T, c column) string { return c.together(t) }},
 }}}
