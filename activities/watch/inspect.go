@@ -48,8 +48,6 @@ type InspectGroupResult struct {
 	Unknown []cloud.Machine `json:"unknown,omitempty"`
 	// Observed are the smallest resources of the group's ready nodes.
 	Observed *Observed `json:"observed,omitempty"`
-	// Flavor is that of the Models.
-	Flavor string `json:"flavor,omitempty"`
 }
 
 // Agrees reports whether the machines and their nodes were read, and are as known.
@@ -68,7 +66,7 @@ func (w *Watch) InspectGroup(ctx context.Context, in InspectGroupInput) (Inspect
 }
 
 func (w *Watch) inspect(ctx context.Context, in InspectGroupInput) (InspectGroupResult, error) {
-	out := InspectGroupResult{Flavor: in.Models.Flavor}
+	var out InspectGroupResult
 	p, account, err := w.Clouds.Open(ctx, in.Cloud)
 	if err != nil {
 		return out, err

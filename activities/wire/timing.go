@@ -38,8 +38,7 @@ type Timing struct {
 	Drain time.Duration `json:"drain,omitempty"`
 	// Reconcile is the time between two comparisons of a group with the cloud; 0 disables them.
 	Reconcile time.Duration `json:"reconcile,omitempty"`
-	// Nodes is the time between two checks of the ready nodes of a group. Groups of an older Ichor
-	// have 0, which means the default.
+	// Nodes is the time between two checks of the ready nodes of a group.
 	Nodes time.Duration `json:"nodes,omitempty"`
 	// Repair is how long a node must be not ready before it is repaired.
 	Repair time.Duration `json:"repair,omitempty"`

@@ -58,10 +58,7 @@ const anyNode = "any"
 // fingerprint returns a text that changes with all that the scheduler reads of a template. The basis stands for the resources,
 // since what real nodes have corrected in them is no news to the autoscaler.
 func fingerprint(flavor string, t cluster.NodeTemplate) string {
-	if t.SizeDigest != "" {
-		t.Capacity, t.Allocatable = cluster.NodeResources{}, cluster.NodeResources{}
-	}
-	t.Observed, t.Real = false, nil
+	t.Capacity, t.Allocatable, t.Observed, t.Real = cluster.NodeResources{}, cluster.NodeResources{}, false, nil
 	return fmt.Sprint(flavor, t)
 }
 

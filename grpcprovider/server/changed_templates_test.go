@@ -61,8 +61,6 @@ func TestARenewedEmptyGroupIsMissingOnce(t *testing.T) {
 		{"alternatives", func(g *provider.Group) { g.Facts.Template.Mixed = true }, false},
 		{"a node that may be of one", fill, true},
 		{"it has gone", empty, false},
-		{"an older worker's", func(g *provider.Group) { g.Facts.Template.SizeDigest = "" }, false},
-		{"with another disk", func(g *provider.Group) { g.Facts.Template.Allocatable.StorageBytes++ }, false},
 	} {
 		change(step.edit)
 		if _, err := f.call(t, "Refresh", nil); err != nil {

@@ -93,7 +93,6 @@ func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGro
 		}
 	}
 	c.template.correctTemplate(out.Observed)
-	c.template.renewOldTemplate(out)
 	for _, ref := range out.Duplicates {
 		c.removeDuplicate(ctx, ref)
 	}

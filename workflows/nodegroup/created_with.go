@@ -22,8 +22,3 @@ func (l *memberList) setCreatedWith(m *api.Member, settings string) {
 	}
 	m.CreatedWith = settings
 }
-
-// hasFormerMachines reports whether a machine was made of other settings than the group has.
-func (l *memberList) hasFormerMachines() bool {
-	return l.findMember(func(m *api.Member) bool { return m.CreatedWith != "" }) != nil
-}

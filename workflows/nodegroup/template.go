@@ -79,14 +79,10 @@ func (n *nodeTemplate) templateInput() cloudact.GetNodeTemplateInput {
 }
 
 // adoptTemplate sets a template that was just fetched. What real nodes have shown holds as long as its basis is the same, and
-// their capacity as long as its hardware is. A template without a basis is from a worker of an older release.
+// their capacity as long as its hardware is.
 func (n *nodeTemplate) adoptTemplate(t cluster.NodeTemplate) {
-	old, model := n.state.Template, &n.state.Model
+	model := &n.state.Model
 	switch {
-	case t.SizeDigest == "":
-		if old != nil && old.Observed {
-			t = lowerTemplate(t, old.Capacity, old.Allocatable)
-		}
 	case model.SizeDigest == "":
 		model.SizeDigest, model.Hardware = t.SizeDigest, t.Hardware
 	case model.Hardware != t.Hardware:
@@ -94,7 +90,7 @@ func (n *nodeTemplate) adoptTemplate(t cluster.NodeTemplate) {
 	case model.SizeDigest != t.SizeDigest:
 		*model = api.NodeModel{SizeDigest: t.SizeDigest, Hardware: t.Hardware, Since: n.state.TemplateFetched, Former: cmp.Or(model.Real, model.Former)}
 	}
-	if real := cmp.Or(model.Real, model.Former.Under(t)); real != nil && t.SizeDigest != "" {
+	if real := cmp.Or(model.Real, model.Former.Under(t)); real != nil {
 		t = lowerTemplate(t, real.Capacity, real.Allocatable)
 		t.Real = real
 	}
@@ -115,21 +111,9 @@ func (n *nodeTemplate) models() watch.Models {
 // correctTemplate lowers the template to the resources that its models have, so that it
 // never promises more than the smallest of them.
 func (n *nodeTemplate) correctTemplate(real *watch.Observed) {
-	switch t := n.state.Template; {
-	case real == nil || t == nil || real.SizeDigest != t.SizeDigest:
-	case t.SizeDigest != "":
+	if t := n.state.Template; real != nil && t != nil && real.SizeDigest == t.SizeDigest {
 		n.state.Model.Real = n.state.Model.Real.Least(&cluster.NodeSize{Capacity: real.Capacity, Allocatable: real.Allocatable})
 		n.adoptTemplate(*t)
-	case n.in.Standalone != nil || !n.hasFormerMachines():
-		n.setTemplate(lowerTemplate(*t, real.Capacity, real.Allocatable))
-	}
-}
-
-// renewOldTemplate lets a template expire that a worker of an older release has made, once a newer one has answered. Any
-// node may have lowered it.
-func (n *nodeTemplate) renewOldTemplate(out watch.InspectGroupResult) {
-	if t := n.state.Template; t != nil && t.SizeDigest == "" && out.Flavor != "" {
-		n.state.TemplateFetched = time.Time{}
 	}
 }
 

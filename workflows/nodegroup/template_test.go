@@ -44,11 +44,9 @@ func TestTemplateFollowsItsModels(t *testing.T) {
 		}
 	}
 
-	n.state.Template = &cluster.NodeTemplate{Allocatable: size(2000), Observed: true}
 	fetch("a", 2)
-	want("after an older worker has lowered it", 8000, false)
-	n.correctTemplate(&watch.Observed{Allocatable: size(2000)})
-	want("an older worker counts all nodes", 8000, false)
+	n.correctTemplate(&watch.Observed{Allocatable: size(2000), SizeDigest: "other"})
+	want("nodes of another basis", 8000, false)
 	n.correctTemplate(&watch.Observed{Allocatable: size(7000), SizeDigest: "a"})
 	want("a model", 7000, true)
 	n.state.Template = nil
@@ -112,17 +110,6 @@ func TestIncompleteTemplateIsFetchedAgain(t *testing.T) {
 		n.state.Template = &cluster.NodeTemplate{Incomplete: tc.incomplete}
 		if got := n.needsTemplate(n.state.TemplateFetched.Add(tc.age)); got != tc.want {
 			t.Errorf("%+v: %t", tc, got)
-		}
-	}
-}
-
-func TestTemplateOfAnOlderReleaseIsRenewed(t *testing.T) {
-	n := &nodeTemplate{group: &group{}}
-	n.state.Template, n.state.TemplateFetched = &cluster.NodeTemplate{}, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	for _, flavor := range []string{"", "own"} { // of an older and a newer worker
-		n.renewOldTemplate(watch.InspectGroupResult{Flavor: flavor})
-		if renewed := n.state.TemplateFetched.IsZero(); renewed != (flavor != "") {
-			t.Errorf("flavor %q: renewed is %t", flavor, renewed)
 		}
 	}
 }

@@ -29,7 +29,6 @@ type NodeTemplate struct {
 	// allocatable. One with the name of the GPUs replaces their number.
 	ExtraResources []Amount `json:"further,omitempty"`
 	// SizeDigest is a digest of all that decides the resources, so nodes of templates with the same one are of one size.
-	// Workers of older releases leave it empty.
 	SizeDigest string `json:"basis,omitempty"`
 	// Hardware is a digest of the part of the SizeDigest that decides the capacity of memory and storage.
 	Hardware string `json:"hardware,omitempty"`
