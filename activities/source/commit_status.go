@@ -25,10 +25,6 @@ const (
 func commitStatus(c gitops.FollowedCluster) gitops.CommitStatus {
 	// Files whose cluster has no readable name cannot be mistaken for one: they end with .yaml, .yml or .json.
 	out := gitops.CommitStatus{Commit: c.Changed, Context: "ichor/" + cmp.Or(c.Name, c.File)}
-	// A status that an earlier release has written lacks Changed. Commit is not that in which a file broke or vanished.
-	if out.Commit == "" && c.State != gitops.FollowInvalid && c.State != gitops.FollowMissing {
-		out.Commit = c.Commit
-	}
 	switch c.State {
 	case gitops.FollowWaiting, gitops.FollowHeld, gitops.FollowApplying, gitops.FollowApproval:
 		out.State = gitops.CommitPending

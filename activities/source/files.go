@@ -53,7 +53,7 @@ func (s *Sources) compareFiles(ctx context.Context, src gitops.GitSource, status
 				endStatus(status, c)
 				continue // nothing else is left of it
 			}
-			if c.State != gitops.FollowMissing || c.Changed == "" {
+			if c.State != gitops.FollowMissing {
 				c.Changed = status.Commit.ID
 			}
 			withoutSpec(&c, gitops.FollowMissing, "its file is gone, and the cluster stays; to delete it: "+string(remedy.Delete(c.Name)))
@@ -96,7 +96,7 @@ func followed(status *gitops.SourceStatus, f SpecFile, present map[string]bool) 
 func (s *Sources) compareFile(ctx context.Context, src gitops.GitSource, commit string, c *gitops.FollowedCluster, f SpecFile) error {
 	c.File = f.Path
 	if f.Problem != "" {
-		if c.State != gitops.FollowInvalid || c.Message != f.Problem || c.Changed == "" {
+		if c.State != gitops.FollowInvalid || c.Message != f.Problem {
 			c.Changed = commit
 		}
 		withoutSpec(c, gitops.FollowInvalid, f.Problem)

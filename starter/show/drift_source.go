@@ -7,7 +7,6 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/gitops"
-	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 )
 
 // PrintFollowedDrift prints how a cluster differs from what its source has applied.
@@ -17,7 +16,7 @@ func PrintFollowedDrift(out io.Writer, name string, d gitops.FollowedDrift) {
 	}
 	fmt.Fprintf(out, "\n%s, drift on %s:\n", name, d.Read.Local().Format(time.DateTime))
 	for _, text := range d.Found {
-		fmt.Fprintf(out, "  %s\n", phrase.Printable(driftplan.CurrentAdvice(text)))
+		fmt.Fprintf(out, "  %s\n", phrase.Printable(text))
 	}
 	for _, text := range d.Unknown {
 		fmt.Fprintf(out, "  unknown: %s\n", phrase.Printable(text))

@@ -14,7 +14,6 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/gitops"
-	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -100,7 +99,7 @@ func drifted(name string, is found) (c metav1.Condition, known bool) {
 		return c, false
 	case len(d.Found) > 0:
 		c.Status, c.Reason = metav1.ConditionTrue, reasonDifferences
-		c.Message = driftplan.CurrentAdvice(strings.Join(d.Found, "; ")) + "; to compare again: " + string(remedy.Drift(name))
+		c.Message = strings.Join(d.Found, "; ") + "; to compare again: " + string(remedy.Drift(name))
 	case len(d.Unknown) > 0:
 		c.Status, c.Reason, c.Message = metav1.ConditionUnknown, reasonNotCompared, strings.Join(d.Unknown, "; ")
 	default:

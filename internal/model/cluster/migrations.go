@@ -37,10 +37,18 @@ var migrations = []struct {
 	{5, RecordFormat, gatherFormer},
 	{5, SourceFormat, unwrapSource},
 	{5, SourceStatusFormat, markCanaryTryingFix},
+	{5, SourceStatusFormat, noteChangedCommit},
+	{5, SourceStatusFormat, renameReapply},
 }
+
+// current is how the objects of this release begin. It spares Decode a pass over them.
+var current = fmt.Appendf(nil, `{"schema":%d,`, Schema)
 
 // Decode reads an object of any release into the present type. Errors: ErrNewerSchema; those of package json, which may quote content.
 func (f Format) Decode(body []byte, into any) error {
+	if bytes.HasPrefix(body, current) {
+		return json.Unmarshal(body, into)
+	}
 	var has struct{ Schema int }
 	switch err := json.Unmarshal(body, &has); {
 	case err != nil:
@@ -167,6 +175,35 @@ func markCanaryTryingFix(status map[string]any) {
 	for _, c := range objectsIn(status["clusters"]) {
 		if turn, is := c["turn"].(map[string]any); is && halt["mending"] == true && c["name"] == canary {
 			turn["mends"] = true
+		}
+	}
+}
+
+// noteChangedCommit gives each cluster the commit for its status, which 0.4.0 did not note. A broken or missing file gets the last one that was read.
+func noteChangedCommit(status map[string]any) {
+	last, _ := status["commit"].(map[string]any)
+	for _, c := range objectsIn(status["clusters"]) {
+		switch {
+		case c["changed"] != nil:
+		case c["state"] == "invalid", c["state"] == "missing":
+			c["changed"] = last["id"]
+		default:
+			c["changed"] = c["commit"]
+		}
+	}
+}
+
+// renameReapply replaces a removed flag in the advice about drift, also in what the webhook has got, so that it is not told again.
+func renameReapply(status map[string]any) {
+	rename := strings.NewReplacer("-f FILE --restore", "-f FILE --reapply").Replace
+	for _, c := range objectsIn(status["clusters"]) {
+		drift, _ := c["drift"].(map[string]any)
+		found, _ := drift["found"].([]any)
+		for i, text := range found {
+			found[i] = rename(fmt.Sprint(text))
+		}
+		if text, is := drift["reported"].(string); is {
+			drift["reported"] = rename(text)
 		}
 	}
 }

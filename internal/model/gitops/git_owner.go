@@ -7,8 +7,9 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// Owns reports whether the cluster of a record belongs to the source. c is what the source knows of that name: it decides for
-// records of earlier releases, which name no owner, and tells the source apart from a removed one of its name.
+// Owns reports whether the cluster of a record belongs to the source. c is what the source knows of that name: it tells the source apart from
+// a removed one of its name, and decides for a record without an owner, until the source has written one. No migration can: up to 0.5.0,
+// records and backups are the same whether a source or a person has created the cluster, and only the source's status has its uid.
 func (s GitSource) Owns(rec cluster.Record, c FollowedCluster) bool {
 	known := c.UID == rec.Ref.UID || c.Opened(rec)
 	switch {

@@ -147,7 +147,7 @@ type FollowedCluster struct {
 	File    string      `json:"file"`
 	State   FollowState `json:"state"`
 	Message string      `json:"message,omitempty"`
-	// Labels are those of the last valid file, and Labelled is the commit in which the source first read them; older workers note none.
+	// Labels are those of the last valid file, and Labelled is the commit in which the source first read them, if that is known.
 	Labels   map[string]string `json:"labels,omitempty"`
 	Labelled string            `json:"labelled,omitempty"`
 	// Wave is the one that its labels select, if the source has waves, and Rollout its part in a fleet rollout.

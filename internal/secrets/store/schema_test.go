@@ -82,6 +82,20 @@ func TestCanaryOfAnOlderStatusKeepsTryingItsFix(t *testing.T) {
 	}
 }
 
+func TestOlderStatusHasCommitsAndCurrentAdvice(t *testing.T) {
+	f, advice := fill(t), "x: is missing (ichor apply -f FILE --reapply)"
+	f.write(statusKey, fmt.Sprintf(`{"commit":{"id":"last"},"clusters":[{"commit":"a","drift":{"found":[%[1]q],"reported":%[1]q}},`+
+		`{"commit":"a","changed":"b"},{"commit":"a","state":"missing"}]}`, "x: is missing (ichor apply -f FILE --restore)"))
+	got, err := f.Sources().Status(t.Context(), f.src)
+	if diff := cmp.Diff([]gitops.FollowedCluster{
+		{Commit: "a", Changed: "a", Drift: gitops.FollowedDrift{Found: []string{advice}, Reported: advice}},
+		{Commit: "a", Changed: "b"},
+		{Commit: "a", Changed: "last", State: gitops.FollowMissing},
+	}, got.Clusters); err != nil || diff != "" {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+}
+
 func TestNewerSchemaIsNeitherMissingNorDamaged(t *testing.T) {
 	f, ctx := fill(t), t.Context()
 	newer := fmt.Sprintf(`{"schema":%d,"ref":[],"name":[]}`, cluster.Schema+1)

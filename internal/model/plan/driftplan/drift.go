@@ -47,11 +47,13 @@ type Difference struct {
 
 func (d Difference) String() string { return d.Where + ": " + d.What }
 
-// UnmarshalJSON applies CurrentAdvice to the remedy.
+// UnmarshalJSON replaces the removed flag in the remedies that the histories of 0.8.0 have.
 func (d *Difference) UnmarshalJSON(b []byte) error {
 	type plain Difference
 	err := json.Unmarshal(b, (*plain)(d))
-	d.Remedy = CurrentAdvice(d.Remedy)
+	if d.Remedy == RemedyApply+" --restore" {
+		d.Remedy = RemedyReapply
+	}
 	return err
 }
 
@@ -241,9 +243,4 @@ func isStartupTaint(key string) bool {
 	}
 	return strings.Contains(name, "not-ready") || strings.Contains(name, "uninitialized") ||
 		prefix == "startup-taint.cluster-autoscaler.kubernetes.io" || prefix == "ignore-taint.cluster-autoscaler.kubernetes.io"
-}
-
-// CurrentAdvice returns a text with RemedyReapply in place of the removed flag that releases up to 0.8.0 have stored.
-func CurrentAdvice[T ~string](text T) T {
-	return T(strings.ReplaceAll(string(text), string(RemedyApply)+" --restore", string(RemedyReapply)))
 }
