@@ -1,7 +1,9 @@
 package worker
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
@@ -10,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -18,17 +21,23 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/interceptor"
+	sdklog "go.temporal.io/sdk/log"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/clients/chart"
 	"github.com/ichor-project/ichor/internal/clients/helm"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/process/telemetry"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/specs/specfile"
+	"github.com/ichor-project/ichor/starter"
+	"github.com/ichor-project/ichor/starter/plancmd"
 	"github.com/ichor-project/ichor/testsuite/devcloud/cloudscale"
 	simulated "github.com/ichor-project/ichor/testsuite/devcloud/cloudscale/project"
 	"github.com/ichor-project/ichor/testsuite/devcloud/factory"
@@ -62,7 +71,7 @@ func (f *fixture) systems(variables ...string) (config, Systems, *simulated.Proj
 	t.Cleanup(factoryAPI.Close)
 	c, err := parseConfig([]string{
 		"--store", f.store.Location(), "--cloudscale-url", cloudAPI.URL + "/", "--factory-url", factoryAPI.URL, "--request-rate", "200",
-		"--settle", "100ms", "--absence-window", "100ms",
+		"--settle", "100ms", "--absence-window", "100ms", "--poll", "100ms", "--reconcile-interval", "1s",
 	}, func(string) string { return "" }, io.Discard)
 	f.must(err)
 	seen, err := telemetry.New(t.Context(), telemetry.Options{Service: "test", LogFormat: c.LogFormat, LogLevel: "error"})
@@ -71,8 +80,8 @@ func (f *fixture) systems(variables ...string) (config, Systems, *simulated.Proj
 	return c, newSystems(c, f.store, seen), cloud
 }
 
-// TestStoredClustersGetOnlyProtections resolves the spec that a release has applied, as a plan does. The configs that the nodes ran must be
-// those that the record renders: otherwise they would be changed or replaced without need.
+// TestStoredClustersGetOnlyProtections plans the spec that a release has applied, and resolves it as the worker does. The configs that the nodes
+// ran must be those that the record renders: otherwise they would be changed or replaced without need.
 func TestStoredClustersGetOnlyProtections(t *testing.T) {
 	for _, tc := range storedFormats {
 		t.Run(tc.release, func(t *testing.T) {
@@ -80,6 +89,8 @@ func TestStoredClustersGetOnlyProtections(t *testing.T) {
 			c, sys, _ := f.systems(slices.Collect(maps.Keys(f.table("env.json")))...)
 			acts := newActivities(c, f.store, sys, controller.Sources{}, nil, newOwnership(f.store, sys, nil, slog.New(slog.DiscardHandler)))
 			acts.Versions.Store = adapter.Store{Store: f.store} // no Temporal says who manages the clusters
+			t.Setenv("HOME", f.dir)                             // the CLI finds no configuration and no ichor up
+			t.Setenv("XDG_CONFIG_HOME", "")
 			configs := map[string]string{}
 			for _, rec := range f.records() {
 				f.wantOnlyProtections(acts.Versions, rec)
@@ -102,10 +113,16 @@ func (f *fixture) wantOnlyProtections(versions *versionact.Versions, rec cluster
 	got := ok(f.t, versions.ResolveUpgrade, versionact.ResolveUpgradeInput{
 		Name: rec.Ref.Name, Change: wire.UpgradeChange{Spec: &published.Spec}, PlanOnly: true,
 	})
-	var fields []string
-	changes := plan.ChangedFields(rec.Spec, got.Spec, nil)
-	for _, c := range changes {
-		fields = append(fields, c.Field)
+	var out bytes.Buffer
+	var planned plancmd.Plan
+	args := []string{"plan", "--offline", "-o", "json", "--store", f.store.Location(), "-f", filepath.Join(f.dir, "specs", rec.Ref.Name+".json")}
+	if code := (starter.Systems{}).Run(ctx, args, strings.NewReader(""), &out, f.t.Output()); code != 0 {
+		f.t.Fatalf("the plan of %s exits with %d: %s", rec.Ref.Name, code, &out)
+	}
+	f.must(json.Unmarshal(out.Bytes(), &planned))
+	if len(planned.Configs)+len(planned.Objects)+len(planned.Addons) > 0 || !reflect.ValueOf(planned.Removals).IsZero() ||
+		len(planned.Removed) != len(rec.Former.Manifests) { // the release has left one object of each for --prune
+		f.t.Errorf("the plan of %s changes configs or objects, or removes something: %s", rec.Ref.Name, &out)
 	}
 	want := []string{"spec.controlPlane.namespaces", "spec.network.podMetadata"}
 	if rec.Spec.Cloud.Provider == "machines" { // which have no metadata service
@@ -117,8 +134,13 @@ func (f *fixture) wantOnlyProtections(versions *versionact.Versions, rec cluster
 			want = slices.Insert(want, 0, "spec.addons["+a.Name+"]")
 		}
 	}
-	if slices.Sort(fields); !slices.Equal(fields, want) {
-		f.t.Errorf("%s changes by %v, want %v", rec.Ref.Name, changes, want)
+	for _, changes := range [][]plan.FieldChange{planned.Changes, plan.ChangedFields(rec.Spec, got.Spec, nil)} {
+		slices.SortFunc(changes, func(a, b plan.FieldChange) int { return strings.Compare(a.Field, b.Field) })
+		if !slices.EqualFunc(changes, want, func(c plan.FieldChange, field string) bool {
+			return c.Field == field && (c.Effect == plan.EffectNow || c.Effect == plan.EffectConfig)
+		}) {
+			f.t.Errorf("%s changes by %v, want %v", rec.Ref.Name, changes, want)
+		}
 	}
 	if got.Replaces || got.PatchesMachines || len(got.Former)+len(got.Renewed) > 0 || !activities.SameVersions(got.Pinned, rec.Pinned) {
 		f.t.Errorf("%s would get other machines or versions: %+v", rec.Ref.Name, got)
@@ -146,10 +168,12 @@ func (f *fixture) configsOf(rec cluster.Record) map[string]string {
 	return out
 }
 
-// unmarked is the Kubernetes of a released cluster, of which only the owner's mark answers.
+// unmarked is the Kubernetes of a released cluster, of which only the owner's mark and the nodes answer. A group that is started again
+// waits for its nodes.
 type unmarked struct {
 	kubeAdapter
 	activities.KubeAPI
+	nodes []live.KubeNode
 }
 
 func (u unmarked) Open(ctx context.Context, rec cluster.Record, bundle secrets.Value, node string) (_ activities.KubeAPI, err error) {
@@ -157,11 +181,32 @@ func (u unmarked) Open(ctx context.Context, rec cluster.Record, bundle secrets.V
 	return u, err
 }
 
+func (u unmarked) Nodes(context.Context) ([]live.KubeNode, error) { return slices.Clone(u.nodes), nil }
+
 func (unmarked) OwnerMark(context.Context) (cluster.OwnerMark, error) {
 	return cluster.OwnerMark{}, nil
 }
 
 func (unmarked) SetOwnerMark(context.Context, cluster.OwnerMark) error { return nil }
+
+// quickPools ends the time for which a group waits for the machines of earlier creates. On a pool, no flag does.
+type quickPools struct {
+	interceptor.InterceptorBase
+	interceptor.ActivityInboundInterceptorBase
+}
+
+func (*quickPools) InterceptActivity(_ context.Context, next interceptor.ActivityInboundInterceptor) interceptor.ActivityInboundInterceptor {
+	return &quickPools{ActivityInboundInterceptorBase: interceptor.ActivityInboundInterceptorBase{Next: next}}
+}
+
+func (q *quickPools) ExecuteActivity(ctx context.Context, in *interceptor.ExecuteActivityInput) (any, error) {
+	out, err := q.Next.ExecuteActivity(ctx, in)
+	if account, is := out.(cloudact.ResolveCloudResult); is && account.Capabilities.Pool {
+		account.Capabilities.Settle, account.Capabilities.AbsenceWindow = 100*time.Millisecond, 100*time.Millisecond
+		return account, err
+	}
+	return out, err
+}
 
 // TestStoredGroupsComeBack starts a worker on the Temporal database of releases whose runs it cannot continue.
 func TestStoredGroupsComeBack(t *testing.T) {
@@ -170,8 +215,22 @@ func TestStoredGroupsComeBack(t *testing.T) {
 			f, ctx, quiet := openFixture(t, release), t.Context(), slog.New(slog.NewTextHandler(t.Output(), nil))
 			f.must(f.store.Sources().Delete(ctx, "fleet")) // its Git server is gone
 			c, sys, cloud := f.systems()
-			sys.Kube = unmarked{}
-			temporal := formerServer(t, f.dir).Client
+			var kube unmarked
+			for node := range f.table("configs.json") {
+				n := live.KubeNode{Name: path.Base(node), Ready: true, ProviderID: "ichor://" + path.Base(node)}
+				for _, s := range cloud.Servers.List() {
+					if s.Name == n.Name {
+						n.ProviderID = "cloudscale://" + s.UUID
+					}
+				}
+				kube.nodes = append(kube.nodes, n)
+			}
+			sys.Kube = kube
+			temporal, err := client.NewClientFromExisting(formerServer(t, f.dir).Client, client.Options{
+				Logger: sdklog.NewStructuredLogger(slog.New(slog.DiscardHandler)), Interceptors: []interceptor.ClientInterceptor{&quickPools{}},
+			})
+			f.must(err)
+			defer temporal.Close()
 			f.must(prepareNamespace(ctx, temporal, client.DefaultNamespace, quiet))
 			from, err := controller.NewSources(c.Objects, f.store, sys.Secrets)
 			f.must(err)
@@ -189,6 +248,7 @@ func TestStoredGroupsComeBack(t *testing.T) {
 			if diff := cmp.Diff(slices.Sorted(maps.Keys(f.table("configs.json"))), slices.Sorted(slices.Values(nodes))); diff != "" {
 				t.Errorf("the members of the groups (-recorded +now):\n%s", diff)
 			}
+			f.wantRetagged(cloud)
 			stop()
 			for _, a := range cloud.Journal(time.Time{}) {
 				if !strings.HasSuffix(a.Name, "_update") { // of tags
@@ -201,6 +261,16 @@ func TestStoredGroupsComeBack(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// wantRetagged waits until no server has a tag of 0.1.0. Servers are the last resources to lose them.
+func (f *fixture) wantRetagged(cloud *simulated.Project) {
+	older := func(s simulated.Server) bool { return s.Tags[cluster.TagCluster] != "" }
+	for limit := time.Now().Add(3 * time.Minute); slices.ContainsFunc(cloud.Servers.List(), older); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(limit) { // only ends a hang
+			f.t.Fatalf("the servers keep their tags: %+v", cloud.State().Servers)
+		}
 	}
 }
 

@@ -32,7 +32,7 @@ func TestReleases(t *testing.T) {
 		"of helm": ofHelm, "refused object": refusedObject, "dry run": dryRun, "removal": removal, "adoption": adoption, "refused pods": refusedPods,
 		"large chart": largeChart, "behind": behind, "adopted definitions": adoptedDefinitions, "leftovers": leftovers, "nothing early": nothingEarly,
 		"advice": offersDeletion, "client-side": clientSide, "reapplied": reapplied, "refused changes": refusedChanges, "taken object": takenObject,
-		"pending revision": pendingRevision, "failing hooks": failingHooks, "missing dependency": missingDependency,
+		"pending revision": pendingRevision, "failing hooks": failingHooks, "missing dependency": missingDependency, "stored": stored,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
