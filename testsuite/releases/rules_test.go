@@ -111,8 +111,9 @@ func definitions(t *testing.T, p *plane) {
 	version := func(v, folder string) cluster.Release {
 		body := must(os.ReadFile(filepath.Join("testdata/charts", folder, "crds/widgets.yaml")))(t)
 		return releaseOf("kinds", charts.New("kinds", v, map[string]string{
-			"crds/widgets.yaml":  strings.ReplaceAll(string(body), "example.com", group),
-			"templates/one.yaml": `{{ if .Capabilities.APIVersions.Has "` + group + `/v1" }}{apiVersion: ` + group + "/v1, kind: Widget, metadata: {name: a}}{{ end }}",
+			"crds/widgets.yaml": strings.ReplaceAll(string(body), "example.com", group),
+			"templates/one.yaml": `{{ if .Capabilities.APIVersions.Has "` + group + `/v1" }}{apiVersion: ` + group +
+				"/v1, kind: Widget, metadata: {name: a}}{{ end }}",
 		}), "")
 	}
 	if must(finish(t, p.InstallRelease, version("1.0.0", "kind-old")))(t); p.get(t, group+"/v1", "Widget", "kinds", "a") == nil {
