@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -56,17 +57,16 @@ func (s *sqlite) Check(ctx workflow.Context) (Plan, error) {
 
 // Recover gives the new control plane a generation of the replica, unless an earlier run of this recovery has, and that is intact and has not
 // lost its machine. A machine keeps its generation, since its disk may have later writes.
-func (s *sqlite) Recover(ctx workflow.Context, found backup.FindBackupResult) error {
-	disk, err := s.lastControlPlane(ctx)
-	if err != nil {
+func (s *sqlite) Recover(ctx workflow.Context, found backup.FindBackupResult) (err error) {
+	if s.disk, err = s.lastControlPlane(ctx); err != nil {
 		return err
 	}
 	had, recovery, used := s.Record.Replica, "recovery "+s.Record.Recovery.ID, s.Record.BootstrapMachine != ""
 	s.next = backup.GenerationInput{Ref: s.Ref(), From: found.Generation, By: had.FilledBy, Snapshot: s.In.Snapshot}
 	begun := strings.HasPrefix(had.FilledBy, recovery) || used && runbook.Since(ctx, runbook.Release3) // a restore may have replaced its machine
-	if !begun || !found.KeepsObjects || had.Generation != found.Generation || found.Closed || used && disk == "" {
+	if !begun || !found.KeepsObjects || had.Generation != found.Generation || found.Closed || used && s.disk == "" {
 		s.next.By = recovery + " after " + strconv.Itoa(found.Generation)
-		if _, err := CloseReplica(ctx, s.Runbook, plan.ForRestore, s.next); err != nil {
+		if err := s.closeToRecover(ctx); err != nil {
 			return err
 		}
 	}
@@ -75,13 +75,34 @@ func (s *sqlite) Recover(ctx workflow.Context, found backup.FindBackupResult) er
 	return err
 }
 
+// closeToRecover ends the generation. The machine of an earlier run may have the only copy of its writes, so this asks as a restore does.
+// If that machine's last upload repairs the replica, the snapshot is not loaded again.
+func (s *sqlite) closeToRecover(ctx workflow.Context) error {
+	if s.disk == "" || !runbook.Since(ctx, runbook.Release3) {
+		_, err := CloseReplica(ctx, s.Runbook, plan.ForRestore, s.next)
+		return err
+	}
+	if err := s.close(ctx); err != nil || !s.found.Final || !s.Loads() {
+		return err
+	}
+	err := s.read(ctx)
+	if s.found.Holds {
+		s.next.Snapshot = wire.SnapshotResult{}
+	}
+	return err
+}
+
+func (s *sqlite) read(ctx workflow.Context) (err error) {
+	s.found, err = runbook.Call(ctx, &s.Caller, fewAttempts(s.Transferring(stepReplica, s.Timing().Image)), runbook.A.Restores.FindReplica, s.objects())
+	return err
+}
+
 func (s *sqlite) Objects() string { return api.ReplicaObjects(s.Record.Replica) }
 
 // find fails unless the replica has the objects, or the input a snapshot. A run continues an unfinished restore, unless it names another
 // snapshot, or the generation of that restore cannot be used, or its machine is lost or has failed.
 func (s *sqlite) find(ctx workflow.Context) (err error) {
-	opts := fewAttempts(s.Transferring(stepReplica, s.Timing().Image))
-	if s.found, err = runbook.Call(ctx, &s.Caller, opts, runbook.A.Restores.FindReplica, s.objects()); err != nil {
+	if err := s.read(ctx); err != nil {
 		return err
 	}
 	s.preferObjects(s.found.Holds)

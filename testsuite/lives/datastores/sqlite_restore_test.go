@@ -163,6 +163,20 @@ func (s *replicated) failRestoreByPatch() {
 	s.exits(1, "restore demo --yes", "its config breaks it")
 }
 
+// repeatRecoveryWithoutReplica stops a recovery from a backup after a write, takes the replica from its machine, and repeats it.
+func (s *replicated) repeatRecoveryWithoutReplica() {
+	input := `{"cluster": "demo", "key": "` + s.backUp() + `"}`
+	s.does("delete demo --yes")
+	s.World.Bucket().Erase()
+	s.StartByHand(api.TypeRecoverCluster, input)
+	s.Soon("the API is back", func() bool { return s.World.PutObject(s.Record().Ref, lives.LastObject) })
+	s.does("cancel demo")
+	s.World.CutOffDatabase(true, s.Names(lives.Planes)...)
+	s.World.Bucket().Erase()
+	s.StartByHand(api.TypeRecoverCluster, input)
+	s.isBlocked("may have later writes")
+}
+
 // The old control plane never serves again, so each of these needs a way forward.
 func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 	for name, story := range map[string]func(*replicated){
@@ -328,6 +342,19 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			s.UseBucketSecret(lives.LaterPassword)
 			s.put(lives.LastObject)
 			s.does("recover demo --yes", noWriteLost)
+		},
+		"a repeated recovery waits for the only copy of the objects": func(s *replicated) {
+			s.repeatRecoveryWithoutReplica()
+			s.World.CutOffDatabase(false, s.Names(lives.Planes)...)
+			s.resumes()
+		},
+		"a repeated recovery gives up the only copy of the objects": func(s *replicated) {
+			s.put(lives.LastObject)
+			s.repeatRecoveryWithoutReplica()
+			s.does("resume demo")
+			s.Soon("the backup is loaded", func() bool { return s.Record().Replica.Generation > 2 })
+			s.World.CutOffDatabase(false, s.Names(lives.Planes)...)
+			s.Soon("the run ends", s.Idle)
 		},
 		"the last generation is deleted": func(s *replicated) {
 			s.put(lives.LastObject)
