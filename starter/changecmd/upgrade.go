@@ -35,10 +35,10 @@ Exit codes, also with --dry-run: 3 if the request is invalid, 4 if the upgrade i
 
 Control a running upgrade with ichor pause, resume, approve, skip-node and cancel.
 
-With -f it applies a whole spec, and asks before it deletes node groups, replaces machines
-for a patch, locks out this host with new adminCIDRs, or cancels a blocked or waiting change
-with another spec. Unlike ichor apply, it keeps machines above max and does not correct drift
-of the network, labels and taints.`,
+With -f it applies a whole spec, and asks before it deletes node groups, addons or control
+planes, replaces machines for a setting, locks out this host with new adminCIDRs, or cancels a
+blocked or waiting change with another spec. Unlike ichor apply, it keeps machines above max
+and does not correct drift of the network, labels and taints.`,
 		Example: `  ichor upgrade demo --talos v1.14.1 --kubernetes v1.37.0 --dry-run
   ichor upgrade demo --talos v1.14.1 --kubernetes v1.37.0 --max-unavailable 10% --canary --soak 30m
   ichor upgrade demo --extensions siderolabs/iscsi-tools,siderolabs/util-linux-tools

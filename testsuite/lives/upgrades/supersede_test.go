@@ -32,6 +32,9 @@ func TestFileSupersedesARunThatWaits(t *testing.T) {
 			l.Must(os.WriteFile(reviewed, []byte(strings.ReplaceAll(p, run, "another")), 0o600))
 			l.Answers(newer, lives.ExitConflict, "not reviewed: the cancellation", "apply", "--plan", reviewed)
 			l.Must(os.WriteFile(reviewed, []byte(p), 0o600))
+			l.Worker.Stop() // nothing can check the file then
+			l.Answers(newer, lives.ExitConflict, "holds the lock", "apply", "--yes")
+			l.StartWorker()
 		})
 		l.File, l.Forecast = newer, nil
 		l.Answers(newer, 0, "Canceling ApplyCluster (run "+run, "apply", "--plan", reviewed)
