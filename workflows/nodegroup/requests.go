@@ -23,7 +23,7 @@ type requests struct {
 // sender waits for the answer. It never yields.
 func (q *requests) handleRequest(now time.Time, op string, req api.ScaleRequest, awaited bool) api.ScaleResult {
 	req.RequestID = q.identify(req.RequestID)
-	r := scaling.Request{ScaleRequest: req, Op: op, Now: now, Awaited: awaited}
+	r := scaling.Request{ScaleRequest: req, Op: op, Now: now, Awaited: awaited, Release2: !q.asksConsent}
 	next, effect := scaling.Apply(q.scalingState(), r)
 	if effect.Repeated {
 		return effect.Result

@@ -27,6 +27,8 @@ type Request struct {
 	Now time.Time
 	// Awaited says that the sender waits for the result, as that of an update does.
 	Awaited bool
+	// Release2 says that the run began before runbook.Release3. There the cancellation of "r" also removes the members of "r-".
+	Release2 bool
 }
 
 // Effect is what a request has done.
@@ -168,7 +170,7 @@ func (c *change) cancel(r Request) string {
 		return r.Cancel + " had already been applied: " + c.Results[known].Message
 	}
 	for i, m := range c.Members {
-		if m.Counted() && IsOfRequest(c.Facts, m.Instance, r.Cancel) {
+		if m.Counted() && (IsOfRequest(c.Facts, m.Instance, r.Cancel) || r.Release2 && IsOfRequest(c.Facts, m.Instance, r.Cancel+"-")) {
 			c.remove(i)
 		}
 	}
@@ -180,6 +182,6 @@ func (c *change) cancel(r Request) string {
 // IsOfRequest reports whether a placeholder id follows from a request id. The id of another request may begin with that one.
 func IsOfRequest(facts api.GroupFacts, instance, id string) bool {
 	rest, ok := strings.CutPrefix(instance, api.PlaceholderPrefix(facts.Cluster.Name, facts.Group, id)+"-")
-	_, err := strconv.Atoi(rest)
+	_, err := strconv.ParseUint(rest, 10, 31)
 	return ok && err == nil
 }

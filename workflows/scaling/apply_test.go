@@ -19,7 +19,7 @@ func TestApply(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := State{Facts: api.GroupFacts{Cluster: cluster.Ref{Name: "demo", UID: "u"}, Group: "workers", Role: cluster.RoleWorker, Min: 1, Max: 8}}
 		// Ids may begin with other ids.
-		id := rapid.StringMatching(`[a-f](-[0-2])?`)
+		id := rapid.StringMatching(`[a-f](-[0-2]?)?`)
 		added, cancelled := map[string]Request{}, map[string]bool{} // the request of each placeholder, and the ids that were cancelled
 		for step := range rapid.IntRange(1, 40).Draw(t, "steps") {
 			target := rapid.IntRange(0, 9).Draw(t, "target")
@@ -64,6 +64,19 @@ func TestApply(t *testing.T) {
 			s = next
 		}
 	})
+}
+
+func TestCancellationOfAnIDThatAnotherContinuesWithAHyphen(t *testing.T) {
+	s := State{Facts: api.GroupFacts{Role: cluster.RoleWorker, Max: 2}}
+	for _, id := range []string{"r", "r-"} {
+		s, _ = Apply(s, Request{Op: api.SignalIncreaseSize, ScaleRequest: api.ScaleRequest{RequestID: id, Delta: 1}})
+	}
+	for release2, want := range map[bool][]int{false: {0}, true: {0, 1}} {
+		_, effect := Apply(s, Request{Op: api.SignalCancelRequest, ScaleRequest: api.ScaleRequest{RequestID: "c", Cancel: "r"}, Release2: release2})
+		if !slices.Equal(effect.Removed, want) {
+			t.Errorf("in a run of 0.8.0 (%t) it removes %v, want %v", release2, effect.Removed, want)
+		}
+	}
 }
 
 // check returns what is wrong with the effect of a request.
