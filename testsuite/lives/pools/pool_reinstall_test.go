@@ -284,8 +284,8 @@ func stopAt(p *lives.Pool, names string) <-chan struct{} {
 }
 
 // reinstalling are the activities of a reinstallation.
-const reinstalling = `PrepareReplacement FindMachineFaults ReplaceMember WaitReplaced CordonNode DrainNode RemoveEtcdMember LeaveControlPlane DeleteMachine DeleteNode
-	JoinControlPlane EnsureMachine InstallMachine`
+const reinstalling = `PrepareReplacement FindMachineFaults ReplaceMember WaitReplaced CordonNode DrainNode RemoveEtcdMember LeaveControlPlane
+	DeleteMachine DeleteNode JoinControlPlane EnsureMachine InstallMachine`
 
 func TestReinstallationSurvivesKills(t *testing.T) {
 	withoutSpare(t, func(p *lives.Pool, group string, nodes []string) {
