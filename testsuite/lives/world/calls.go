@@ -133,7 +133,7 @@ func (l line) write(ctx context.Context, f func() error) error {
 	if err := l.process(ctx, f); err != nil {
 		return err
 	}
-	return fault.Wrap(fault.Ambiguous, "call", sleep(ctx, answerTime))
+	return fault.Wrap(fault.Ambiguous, "call", sleep(ctx, l.w.scaled(answerTime)))
 }
 
 // process makes the change of a call, unless its caller is gone.

@@ -32,7 +32,10 @@ type cloudState struct {
 	credentials []string
 }
 
-// scaled returns a time of the cloud at its speed.
+// SetSpeed divides the times of the cloud, of boots and of answers, for a test in real time. It must be the first call.
+func (w *World) SetSpeed(n time.Duration) { w.cloud.speed = n }
+
+// scaled returns a time at that speed.
 func (w *World) scaled(d time.Duration) time.Duration { return d / w.cloud.speed }
 
 // Clouds returns one account of a cloud, whatever the credentials. It has the properties of cloudscale.ch, or those of AWS for a spec that

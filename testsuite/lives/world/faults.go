@@ -117,12 +117,17 @@ func (w *World) strike(name string, f func(*machine)) {
 }
 
 // AddOrphan adds a machine with the tags of another one's group, which that group has not made. It does not run.
-func (w *World) AddOrphan(like string) (name string) {
+func (w *World) AddOrphan(like string) (name string) { return w.addCopy(like, "xxxxx") }
+
+// AddDuplicate adds a newer machine with the identity of another one, as a create does that takes effect too late. It does not run.
+func (w *World) AddDuplicate(of string) { w.addCopy(of, of[len(of)-5:]) }
+
+func (w *World) addCopy(like, id string) (name string) {
 	w.change(func() {
 		for _, m := range w.existing() {
 			if m.Name == like {
 				orphan := &machine{Machine: m.Machine}
-				orphan.Ref.ID, orphan.Ref.Cloud, orphan.Name, orphan.State = "xxxxx", "orphan", like[:len(like)-5]+"xxxxx", cloud.MachineStopped
+				orphan.Ref.ID, orphan.Ref.Cloud, orphan.Name, orphan.State = id, "orphan-"+id, like[:len(like)-5]+id, cloud.MachineStopped
 				orphan.first, orphan.booted, orphan.active, orphan.saved = m.first, m.booted, m.active, m.saved
 				w.machines, name = append(w.machines, orphan), orphan.Name
 			}

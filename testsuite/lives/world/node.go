@@ -133,7 +133,7 @@ func (w *World) restart(m *machine) {
 	if w.halt(m); m.lacksLink {
 		return
 	}
-	w.later(m, bootTime, func() {
+	w.later(m, w.scaled(bootTime), func() {
 		if m.switches && m.fallsBack {
 			m.switches, m.fallsBack = false, false
 		}
@@ -173,7 +173,7 @@ func (w *World) activate(m *machine, c *config) {
 	w.componentsNotDown(m, m.active, c)
 	m.active = c
 	m.takeAddress()
-	w.later(m, serviceTime, func() {
+	w.later(m, w.scaled(serviceTime), func() {
 		m.services = m.active
 		w.judge(m)
 		w.openVolumes(m)
