@@ -23,6 +23,9 @@ func (c *configuration) configure(ctx workflow.Context, req api.ConfigureRequest
 			return "", err
 		}
 		c.nameImage(req.Input)
+		if req.Input.Max == 0 && runbook.Since(ctx, runbook.Release3) {
+			c.limits.enforceMax() // for requests of the same workflow task: max 0 marks no member
+		}
 		if p := c.state.Paused; p != nil && p.Removal {
 			c.state.Paused = nil
 			c.state.Generation++

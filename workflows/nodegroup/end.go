@@ -1,6 +1,8 @@
 package nodegroup
 
 import (
+	"slices"
+
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
@@ -31,10 +33,27 @@ func (r *run) ends(ctx workflow.Context) bool {
 		r.state.Ending, r.state.Reason, r.endsWithCluster, r.endedBy = false, "", false, api.EndGroup{}
 		r.state.Failure = failure
 		if !r.adopted {
-			r.adoptMachines(ctx)
+			r.adoptLate(ctx)
 		}
 		return r.ends(ctx)
 	}
+}
+
+// adoptLate adopts machines after the group has added its first members. The machines take the place of those.
+func (r *run) adoptLate(ctx workflow.Context) {
+	before := len(r.state.Members)
+	r.adoptMachines(ctx)
+	if !runbook.Since(ctx, runbook.Release3) {
+		return
+	}
+	surplus := len(r.state.Members) - before
+	r.state.Members = slices.DeleteFunc(r.state.Members, func(m *api.Member) bool {
+		drops := surplus > 0 && m.Origin == "" && m.Phase == api.MemberWanted
+		if drops {
+			surplus--
+		}
+		return drops
+	})
 }
 
 // stillWanted reports whether the record contradicts a request to end a group.

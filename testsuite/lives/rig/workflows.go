@@ -3,7 +3,7 @@ package rig
 import (
 	"context"
 	"encoding/json"
-	"testing/synctest"
+	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/sdk/client"
@@ -75,9 +75,7 @@ func Run[Out any](r *Rig, id, kind string, in any) (out Out, err error) {
 func (r *Rig) Signal(id, name string, message any) {
 	r.T.Helper()
 	r.Must(r.Client.SignalWorkflow(r.T.Context(), id, "", name, message))
-	if r.Temporal != nil {
-		synctest.Wait()
-	}
+	time.Sleep(10 * time.Millisecond) // the SDK spaces its polls, so synctest.Wait would let the next message overtake this one
 }
 
 // Update sends one, and waits for its result.

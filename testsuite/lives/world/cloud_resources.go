@@ -63,7 +63,7 @@ func (a account) newInventory() *inventory.Inventory[struct{}] {
 	for _, like := range v.Kinds {
 		requests := resourceKind{a, like.Name, like.Within}
 		k := inventory.Kind[struct{}]{
-			Name: like.Name, Within: like.Within, Deletion: like.Deletion,
+			Name: like.Name, Within: like.Within, Zonal: like.Zonal, Deletion: like.Deletion,
 			List: requests.list, Get: requests.get, Create: requests.create, Remove: requests.remove,
 		}
 		switch k.Name {

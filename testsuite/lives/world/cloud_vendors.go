@@ -74,7 +74,7 @@ var (
 func withoutRequests[D any](v *inventory.Inventory[D]) *inventory.Inventory[struct{}] {
 	out := &inventory.Inventory[struct{}]{Cloud: v.Cloud, Tags: v.Tags, PlausibleID: v.PlausibleID, Fits: v.Fits}
 	for _, k := range v.Kinds {
-		out.Kinds = append(out.Kinds, inventory.Kind[struct{}]{Name: k.Name, Within: k.Within, Deletion: k.Deletion})
+		out.Kinds = append(out.Kinds, inventory.Kind[struct{}]{Name: k.Name, Within: k.Within, Zonal: k.Zonal, Deletion: k.Deletion})
 	}
 	return out
 }
