@@ -1,278 +1,222 @@
-package workflows
+package workflows_test
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/mock"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/testsuite"
+	"go.temporal.io/sdk/worker"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/rig"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/worker/adapter"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/lifecycle"
-	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// The workflows of the groups end with the test environment of the provisioning, as after a loss of the
-// Temporal database. The deletion finds all resources by their tags.
-func TestDeleteWithoutGroupsEmptiesTheAccount(t *testing.T) {
-	w := newFakeWorld()
-	provisionDemo(t, w, nil)
-	env := run(t, w, cluster.LifecycleID("demo"), lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"}, nil)
-	if err := env.GetWorkflowError(); err != nil {
-		t.Fatal(err)
-	}
-	if len(w.machines)+len(w.resources)+len(w.images) != 0 {
-		t.Errorf("left: %v %v %v", w.machines, w.resources, w.images)
-	}
-	if w.record.Phase != cluster.PhaseDeleted {
-		t.Errorf("record phase %s", w.record.Phase)
-	}
-	var out api.DeleteResult
-	if err := env.GetWorkflowResult(&out); err != nil {
-		t.Fatal(err)
-	}
-	if out.Machines != 5 || out.Resources != 5 {
-		t.Errorf("result: %+v", out)
-	}
-
-	again := run(t, w, cluster.LifecycleID("demo"), lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"}, nil)
-	if err := again.GetWorkflowResult(&out); err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(out.Message, "is already deleted") {
-		t.Errorf("second deletion: %+v", out)
-	}
+func startDeletion(r *rig.Rig) client.WorkflowRun {
+	return r.Start(rig.Lock, api.TypeDeleteCluster, api.DeleteInput{Name: "demo"})
 }
 
-// For a cluster that never became ready, or a group whose workflow does not run, creates may still take
-// effect. One empty list is then no proof.
-func TestDeleteProvesAbsenceTwice(t *testing.T) {
-	for name, change := range map[string]func(*cluster.Record){
-		"half made":      func(r *cluster.Record) { r.Phase, r.GroupWorkflows = cluster.PhaseFailed, nil },
-		"without groups": func(*cluster.Record) {},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newFakeWorld()
-			provisionDemo(t, w, nil)
-			w.change(func() { change(&w.record) })
-			env := run(t, w, cluster.LifecycleID("demo"), lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"}, nil)
-			if err := env.GetWorkflowError(); err != nil {
-				t.Fatal(err)
+// proofTime is how long the latest deletion has taken to confirm that nothing remains.
+func proofTime(r *rig.Rig) time.Duration {
+	steps := r.Progress().Steps
+	proof := steps[slices.IndexFunc(steps, func(s api.StepStatus) bool { return s.Name == "confirm that nothing remains" })]
+	return proof.Ended.Sub(proof.Started)
+}
+
+// provider is that of the worker, for what appears in the cloud behind a workflow's back.
+func provider(r *rig.Rig) cloud.Provider {
+	p, _, err := r.World.Clouds().Open(r.T.Context(), r.Record().Spec.Cloud)
+	r.Must(err)
+	return p
+}
+
+// The deletion finds all resources by their tags, as after a loss of Temporal's database. For a cluster that never became ready, or a
+// group whose workflow does not run, creates may still take effect. One empty list is then no proof.
+func TestDeleteWithoutGroups(t *testing.T) {
+	for _, halfMade := range []bool{true, false} {
+		rig.Test(t, func(r *rig.Rig) {
+			wantError(r, r.Wait(startDeletion(r), nil), fault.NotFound, `no record of a cluster "demo"`)
+			r.Create(smallCluster)
+			caps, resources := provider(r).Capabilities(), len(r.World.Resources())
+			terminate(r, rig.Planes, rig.Workers)
+			if halfMade {
+				r.ChangeRecord(func(rec *cluster.Record) { rec.Phase, rec.GroupWorkflows = cluster.PhaseFailed, nil })
 			}
-			if took := stepTime(t, env, "confirm that nothing remains"); took < 90*time.Second {
-				t.Errorf("the proof took %s, less than settle and window", took)
+			var out, again api.DeleteResult
+			r.Must(r.Wait(startDeletion(r), &out))
+			if wantNothingLeft(r); out.Machines != 2 || out.Resources == 0 || out.Resources >= resources || proofTime(r) < caps.Settle+caps.AbsenceWindow {
+				t.Errorf("%+v of %d resources; the proof took %s", out, resources, proofTime(r))
+			}
+			if r.Must(r.Wait(startDeletion(r), &again)); !strings.Contains(again.Message, "is already deleted") {
+				t.Errorf("second deletion: %+v", again)
 			}
 		})
 	}
 }
 
-// Groups that have reported their end have no creates in progress. A resource that appears afterwards is
-// deleted, and then one empty list is enough.
-func TestDeleteAfterTheEndOfAllGroupsProvesAbsenceOnce(t *testing.T) {
-	w := newFakeWorld()
-	provisionDemo(t, w, nil)
-	late := false
-	w.change(func() {
-		w.inject = func(op string, _ int) (error, error) {
-			if op == "list resources" && len(w.machines)+len(w.resources) == 0 && !late {
-				late, w.resources = true, []cloud.Resource{{Kind: "volume", Key: "late", Name: "late", ID: "id-late"}}
-			}
-			return nil, nil
-		}
-	})
-	ref := w.record.Ref
-	var mu sync.Mutex // groups are told at the same time
-	ended := map[string]bool{}
-	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
-		env := newEnv(t, w, cluster.LifecycleID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
-			env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, api.SignalEnd, mock.Anything).Return(
-				func(_, id, _, _ string, _ any) error {
-					mu.Lock()
-					defer mu.Unlock()
-					if ended[id] {
-						return &temporal.UnknownExternalWorkflowExecutionError{}
+// Groups that have reported their end have no creates in progress. A resource that appears afterwards is deleted, and then one empty list
+// is enough. Commands print the remaining resources as soon as the progress has them, so it has none that the run goes on to delete.
+func TestDeleteOfResourcesThatAppear(t *testing.T) {
+	for appears, fails := range map[int]fault.Kind{1: "", 2: "", 1000: fault.Conflict} {
+		rig.Test(t, func(r *rig.Rig) {
+			r.Create(smallCluster)
+			p, creates := provider(r), rig.Inputs[cloudact.EnsureResourceInput](r, "EnsureResource")
+			r.On("WaitDeleted", func(c rig.Call) (any, error) {
+				if c.N <= appears {
+					if _, err := p.(cloud.Infrastructure).EnsureResource(r.T.Context(), creates[len(creates)-1].EnsureResourceRequest); err != nil {
+						t.Error(err)
 					}
-					ended[id] = true
-					report := api.GroupReport{Cluster: ref, Group: runbook.GroupOf(id), Full: true, Ended: true}
-					env.RegisterDelayedCallback(func() { env.SignalWorkflow(api.SignalReport, report) }, 0)
-					return nil
-				})
+				}
+				if early := r.Progress().Remaining; len(early) > 0 {
+					t.Errorf("it names %v during the run", early)
+				}
+				return c.Run()
+			})
+			wantError(r, r.Wait(startDeletion(r), nil), fails, "")
+			if left := r.Progress().Remaining; (len(left) > 0) != (fails != "") || appears == 1 && proofTime(r) > 30*time.Second {
+				t.Errorf("it names %v; the proof took %s", left, proofTime(r))
+			}
+			if fails == "" {
+				wantNothingLeft(r)
+			}
 		})
-		env.ExecuteWorkflow(lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"})
-		return env
+	}
+}
+
+func TestDeleteReleasesImagesThatTheRecordLacks(t *testing.T) {
+	rig.Test(t, func(r *rig.Rig) {
+		r.Create(smallCluster)
+		former := rig.Inputs[cloudact.EnsureImageInput](r, "EnsureImage")[1].EnsureImageRequest
+		former.Spec.Name = "former-lpg1"
+		_, err := provider(r).(cloud.Images).EnsureImage(r.T.Context(), former)
+		r.Must(err)
+		time.Sleep(time.Minute)
+		r.Must(r.Wait(startDeletion(r), nil))
+		wantNothingLeft(r)
 	})
-	if err := env.GetWorkflowError(); err != nil || !late || len(w.resources) > 0 {
-		t.Fatalf("%v, late %v, left %v", err, late, w.resources)
-	}
-	if took := stepTime(t, env, "confirm that nothing remains"); took > 30*time.Second {
-		t.Errorf("the proof took %s", took)
-	}
 }
 
 // A report that arrives before the record is read is not that of another cluster's group, for which nothing would wait.
 func TestDeleteWaitsForAGroupThatReportedEarly(t *testing.T) {
-	w := newFakeWorld()
-	provisionDemo(t, w, nil)
-	ref := w.record.Ref
-	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
-		env := newEnv(t, w, cluster.LifecycleID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
-			env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, api.SignalEnd, mock.Anything).Return(
-				func(_, id, _, _ string, _ any) error {
-					report := api.GroupReport{Cluster: ref, Group: runbook.GroupOf(id), Full: true, Ended: true, Removed: 10}
-					if report.Group == "worker" {
-						env.RegisterDelayedCallback(func() { env.SignalWorkflow(api.SignalReport, report) }, time.Minute)
-						return nil
-					}
-					return &temporal.UnknownExternalWorkflowExecutionError{}
-				})
+	rig.Test(t, func(r *rig.Rig) {
+		r.Create(smallCluster)
+		r.On("", func(c rig.Call) (any, error) {
+			if c.Name == "GetRecord" || c.WorkflowID == rig.Workers && strings.HasPrefix(c.Name, "DeleteMachine") {
+				c.Sleep(30 * time.Second)
+			}
+			return c.Run()
 		})
-		env.RegisterDelayedCallback(func() { env.SignalWorkflow(api.SignalReport, api.GroupReport{Cluster: ref, Group: "worker"}) }, 0)
-		env.ExecuteWorkflow(lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"})
-		return env
+		run := startDeletion(r)
+		r.Signal(rig.Lock, api.SignalReport, api.GroupReport{Cluster: r.Record().Ref, Group: "worker"})
+		r.Must(r.Wait(run, nil))
+		for _, e := range r.World.Events() {
+			if e.Kind == world.Deleted && e.By.WorkflowType != api.TypeScaleNodeGroup {
+				t.Errorf("it has not waited for the group: %s", e)
+			}
+		}
+		wantNothingLeft(r)
 	})
-	var out api.DeleteResult
-	if err := env.GetWorkflowResult(&out); err != nil || out.Machines != 15 {
-		t.Errorf("%d machines, want the ten of the group's last report and the five that were left: %v", out.Machines, err)
-	}
 }
 
-// stepTime is how long a step of a finished run took.
-func stepTime(t *testing.T, env *testsuite.TestWorkflowEnvironment, step string) time.Duration {
-	t.Helper()
-	v, err := env.QueryWorkflow(api.QueryProgress)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var p api.Progress
-	if err := v.Get(&p); err != nil {
-		t.Fatal(err)
-	}
-	i := slices.IndexFunc(p.Steps, func(s api.StepStatus) bool { return s.Name == step })
-	if i < 0 {
-		t.Fatalf("no step %q", step)
-	}
-	return p.Steps[i].Ended.Sub(p.Steps[i].Started)
-}
-
-// If the remaining resources cannot be listed, the record and its secrets stay, after a deletion and after
-// the rollback of a creation.
+// If the remaining resources cannot be listed, the record and its secrets stay, after a deletion and after the rollback of a creation.
 func TestRecordStaysWhileResourcesCannotBeListed(t *testing.T) {
-	for name, ends := range map[string]func(*fakeWorld, func()) error{
-		"deletion": func(w *fakeWorld, blind func()) error {
-			provisionDemo(t, w, nil)
-			w.change(blind)
-			return run(t, w, cluster.LifecycleID("demo"), lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"}, nil).GetWorkflowError()
-		},
-		"rollback": func(w *fakeWorld, blind func()) error {
-			w.change(blind)
-			return provisionDemo(t, w, nil).GetWorkflowError()
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newFakeWorld()
-			err := ends(w, func() {
-				w.inject = func(op string, _ int) (error, error) {
-					if op == "bootstrap" || op == "list resources" && w.calls["bootstrap"] > 0 && len(w.machines)+len(w.resources) == 0 {
-						return fault.New(fault.Invalid, op, "not in this region"), nil
-					}
-					return nil, nil
-				}
-			})
-			if err == nil || w.record.Phase != cluster.PhaseDeleting || len(w.machines)+len(w.resources) > 0 {
-				t.Errorf("phase %s, left %v %v, %v", w.record.Phase, w.machines, w.resources, err)
+	for _, rollback := range []bool{true, false} {
+		rig.Test(t, func(r *rig.Rig) {
+			r.On("WaitDeleted", rig.Fails(fault.Invalid, "not in this region"))
+			if rollback {
+				r.On("BootstrapEtcd", rig.Fails(fault.Invalid, "no disk"))
+				wantError(r, r.Wait(r.Provision(smallCluster), nil), fault.Invalid, "no disk")
+			} else {
+				r.Create(smallCluster)
+				wantError(r, r.Wait(startDeletion(r), nil), fault.Invalid, "not in this region")
 			}
+			time.Sleep(time.Minute)
+			wantCluster(r, cluster.PhaseDeleting, 0)
 		})
 	}
 }
 
-func TestDeleteOfAnUnknownCluster(t *testing.T) {
-	w := newFakeWorld()
-	env := run(t, w, cluster.LifecycleID("nobody"), lifecycle.DeleteCluster, api.DeleteInput{Name: "nobody"}, nil)
-	if err := env.GetWorkflowError(); runbook.KindOf(err) != fault.NotFound || !strings.Contains(err.Error(), `no record of a cluster "nobody"`) {
-		t.Errorf("error: %v", err)
-	}
-}
-
-// Credentials that become invalid block the workflow and do not end it.
-func TestRefusedCredentialsBlockUntilResume(t *testing.T) {
-	w := newFakeWorld()
-	provisionDemo(t, w, nil)
-	revoked := true
-	w.change(func() {
-		w.inject = func(op string, _ int) (error, error) {
-			if op == "delete machine" && revoked {
-				revoked = false
-				return fault.New(fault.Unauthorized, op, "token revoked"), nil
+// Activities that create for a cluster, or delete all of it, ask its record first.
+func TestActivitiesAskTheRecord(t *testing.T) {
+	rig.Test(t, func(r *rig.Rig) {
+		r.Create(smallCluster)
+		terminate(r, rig.Planes, rig.Workers)
+		rec, calls := r.Record(), map[string]rig.Call{}
+		for _, c := range r.Calls() {
+			calls[label(c)] = c
+		}
+		for _, c := range []struct {
+			rig.Call
+			// goes has a + for each state in which the activity succeeds. In the others it fails for good, and changes nothing.
+			goes string
+		}{
+			{calls["create machine worker"], "+++---"},
+			{calls["create network"], "+++---"},
+			{calls["create server-group worker"], "+++--+"}, // it may be a stand-alone group's
+			{calls["create image"], "+++---"},
+			{calls["EnsureImage"], "+++---"},
+			{rig.Call{Name: "DeleteResources", In: cloudact.DeleteResourcesInput{Cloud: rec.Spec.Cloud, Owner: cloud.Owner{Cluster: rec.Ref}}}, "+-++++"},
+			{rig.Call{Name: "ForgetCluster", In: activities.ForgetClusterInput{Ref: rec.Ref}}, "+-++--"},
+		} {
+			if c.Name == "DeleteResources" { // it would wait for them
+				for _, m := range r.World.Machines() {
+					r.World.Vanish(m.Name)
+				}
 			}
-			return nil, nil
+			for i, phase := range []cluster.Phase{
+				cluster.PhaseCreating, cluster.PhaseReady, cluster.PhaseDeleting, cluster.PhaseDeleted, cluster.PhaseReady, cluster.PhaseDeleted,
+			} {
+				store := frozenRecord{adapter.Store{Store: r.World.Store()}, rec}
+				if store.rec.Phase = phase; i >= 4 {
+					store.rec.Ref.UID = "later"
+				}
+				var wrote atomic.Bool
+				stop := r.World.Intercept(func(_ context.Context, c world.Call) error {
+					wrote.CompareAndSwap(false, c.System == world.ToCloud && c.Writes)
+					return nil
+				})
+				var suite testsuite.WorkflowTestSuite
+				suite.SetLogger(noLog)
+				env := suite.NewTestActivityEnvironment()
+				env.SetWorkerOptions(worker.Options{Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
+				env.RegisterActivity(&cloudact.Cloud{Clouds: r.World.Clouds(), Store: store, Configs: r.World.Configs(), Timing: wire.DefaultTiming()})
+				env.RegisterActivity(&activities.Records{Store: store, Now: time.Now})
+				_, err := env.ExecuteActivity(c.Name, c.In)
+				stop()
+				refusal, _ := errors.AsType[*temporal.ApplicationError](err)
+				if goes := c.goes[i] == '+'; goes != (err == nil) || !goes && (refusal == nil || !refusal.NonRetryable() || wrote.Load()) {
+					t.Errorf("%s, record of %s that is %s: %v; it has written: %t", label(c.Call), store.rec.Ref.UID, phase, err, wrote.Load())
+				}
+			}
 		}
 	})
-	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
-		env := newEnv(t, w, cluster.LifecycleID("demo"))
-		env.RegisterDelayedCallback(func() {
-			v, err := env.QueryWorkflow(api.QueryProgress)
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			var p api.Progress
-			if err := v.Get(&p); err != nil || !strings.Contains(p.Blocked, "token revoked") || !strings.Contains(p.Blocked, api.SignalResume) {
-				t.Errorf("blocked: %q, %v", p.Blocked, err)
-			}
-			env.SignalWorkflow(api.SignalResume, nil)
-		}, time.Hour)
-		env.ExecuteWorkflow(lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"})
-		return env
-	})
-	if err := env.GetWorkflowError(); err != nil {
-		t.Fatal(err)
-	}
-	if len(w.machines) != 0 {
-		t.Errorf("left: %v", w.machines)
-	}
 }
 
-// Commands print the remaining resources as soon as the progress has them, so it has none that the run goes on to delete.
-func TestOnlyAFailureNamesRemainingResources(t *testing.T) {
-	for appears, fails := range map[int]bool{2: false, 1000: true} {
-		w := newFakeWorld()
-		provisionDemo(t, w, nil)
-		w.change(func() {
-			w.inject = func(op string, _ int) (error, error) {
-				if op == "list resources" && len(w.machines)+len(w.resources) == 0 && appears > 0 {
-					appears--
-					w.resources = []cloud.Resource{{Kind: "volume", Key: "late", Name: "late", ID: "id-late"}}
-				}
-				return nil, nil
-			}
-		})
-		remaining := func(env *testsuite.TestWorkflowEnvironment) []string {
-			var p api.Progress
-			if v, err := env.QueryWorkflow(api.QueryProgress); err != nil || v.Get(&p) != nil {
-				t.Errorf("no progress: %v", err)
-			}
-			return p.Remaining
-		}
-		var early []string
-		env := run(t, w, cluster.LifecycleID("demo"), lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"}, func(env *testsuite.TestWorkflowEnvironment) {
-			var look func()
-			look = func() {
-				if !env.IsWorkflowCompleted() {
-					early = append(early, remaining(env)...)
-					env.RegisterDelayedCallback(look, 3*time.Second)
-				}
-			}
-			env.RegisterDelayedCallback(look, time.Second)
-		})
-		if err, left := env.GetWorkflowError(), remaining(env); len(early) > 0 || (err != nil) != fails || (len(left) > 0) != fails {
-			t.Errorf("named %v during the run and %v after it, which ended with %v", early, left, err)
-		}
-	}
+// frozenRecord is a store that keeps one record, and the objects of its cluster.
+type frozenRecord struct {
+	activities.Store
+	rec cluster.Record
 }
+
+func (s frozenRecord) Record(context.Context, string) (cluster.Record, int64, error) {
+	return s.rec, 1, nil
+}
+
+func (frozenRecord) PutRecord(context.Context, cluster.Record, int64) (int64, error) { return 2, nil }
+func (frozenRecord) Forget(context.Context, cluster.Record) error                    { return nil }

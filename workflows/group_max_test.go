@@ -1,359 +1,213 @@
-package workflows
+package workflows_test
 
 import (
+	"fmt"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"go.temporal.io/sdk/testsuite"
-
-	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/testsuite/lives/rig"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// bounded is a group with one machine at first, whose input is also a valid configuration.
-func bounded(least, most int) api.GroupInput {
-	in := scalable(1, least, most)
-	in.Flavor, in.Zone = "small", "a"
-	return in
+// fullGroup has one machine, and no room for another.
+const fullGroup = "min: 0, max: 1, count: 1"
+
+func (g *group) refusesToReplace(machine string) {
+	g.T.Helper()
+	wantError(g.Rig, g.replace(machine), fault.Invalid, "max of")
 }
 
-func bounds(least, most int) api.ConfigureRequest {
-	return api.ConfigureRequest{RequestID: "bounds", Input: bounded(least, most)}
-}
-
-func setsBounds(least, most int) act {
-	return func(env *testsuite.TestWorkflowEnvironment) {
-		env.SignalWorkflow(api.SignalConfigure, bounds(least, most))
-	}
-}
-
-// overQuota refuses machines while fails is set.
-func overQuota(fails *bool) func(string, int) (error, error) {
-	return func(op string, _ int) (error, error) {
-		if op == "create machine" && *fails {
-			return fault.New(fault.Quota, op, "the quota is reached"), nil
-		}
-		return nil, nil
-	}
-}
-
-// refusesToReplace requires that the replacement of a member is refused because of max.
-func refusesToReplace(t *testing.T, env *testsuite.TestWorkflowEnvironment, machine string) {
-	answered := false
-	t.Cleanup(func() {
-		if !answered {
-			t.Errorf("the replacement of %s got no answer", machine)
-		}
+// An increase beyond max that came as a signal is counted, but no machine is created. As an update it is refused with the reason.
+func TestBeyondMax(t *testing.T) {
+	withGroup(t, "min: 0, max: 2, count: 0", func(g *group) {
+		g.more("a", 1)
+		g.more("b", 3)
+		g.after(soon, "2 failed, 2 ready")
+		_, err := rig.Update[any](g.Rig, g.id, api.SignalSetTarget, api.ScaleRequest{Target: new(9)})
+		wantError(g.Rig, err, fault.Invalid, "outside of the group's min 0 and max 2; change that limit in the cluster's file, then: ichor apply")
+		g.send(api.SignalDecreaseTargetSize, api.ScaleRequest{Delta: 4, Origin: api.OriginAutoscaler})
+		g.after(soon, "2 ready")
+		g.wantMade(2, 0)
 	})
-	update(env, t, api.UpdateReplace, "refused", temporalact.ReplaceInput{Ref: demoRef, Group: "worker", Machine: machine},
-		func(_ temporalact.ReplaceResult, err error) {
-			if answered = true; runbook.KindOf(err) != fault.Invalid {
-				t.Errorf("the replacement of %s: %v", machine, err)
-			}
-		})
 }
 
 // A member stays beyond max until a configuration has room for it, however long ago it was requested.
 func TestConfigureBeyondMax(t *testing.T) {
-	full := map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1}
 	for _, origin := range []api.Origin{api.OriginAutoscaler, api.OriginPerson} {
-		run := func(t *testing.T, w *fakeWorld, change, check act) {
-			runGroup(t, w, bounded(0, 1), map[time.Duration]act{
-				1 * time.Hour: sends(api.SignalIncreaseSize, api.ScaleRequest{RequestID: "a", Delta: 1, Origin: origin}),
-				2 * time.Hour: change,
-				4 * time.Hour: check,
-				5 * time.Hour: end(demoRef),
-			})
-		}
-		t.Run("the same max/"+string(origin), func(t *testing.T) {
-			run(t, newFakeWorld(), setsBounds(1, 1), func(env *testsuite.TestWorkflowEnvironment) {
-				refusesToReplace(t, env, expect(t, env, full).Members[1].ID)
-			})
-		})
-		t.Run("a replacement in the same workflow task/"+string(origin), func(t *testing.T) {
-			run(t, newFakeWorld(), func(env *testsuite.TestWorkflowEnvironment) {
-				beyond := status(t, env).Members[1].ID
-				env.SignalWorkflowSkippingWorkflowTask(api.SignalConfigure, bounds(1, 1))
-				refusesToReplace(t, env, beyond)
-			}, func(env *testsuite.TestWorkflowEnvironment) { expect(t, env, full) })
-		})
-		t.Run("a higher max/"+string(origin), func(t *testing.T) {
-			run(t, newFakeWorld(), setsBounds(0, 2), func(env *testsuite.TestWorkflowEnvironment) {
-				expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2})
-			})
+		withGroup(t, fullGroup, func(g *group) {
+			g.increase(origin, "a", 1)
+			beyond := g.after(20*time.Minute, "1 failed, 1 ready").Members[1].ID
+			g.setBounds(1, 1)
+			g.after(soon, "1 failed, 1 ready")
+			g.refusesToReplace(beyond)
+
+			g.Worker.Stop() // so that both arrive in one workflow task
+			g.setBounds(0, 1)
+			var sent sync.WaitGroup
+			sent.Go(func() { g.refusesToReplace(beyond) })
+			synctest.Wait()
+			g.StartWorker()
+			sent.Wait()
+			g.after(soon, "1 failed, 1 ready")
+
+			g.setBounds(0, 2)
+			g.after(soon, "2 ready")
 		})
 	}
+}
+
+// With max 0, no request lets a group grow, and members that were beyond the former max get no room.
+func TestMaxZeroIsALimit(t *testing.T) {
+	withGroup(t, fullGroup, func(g *group) {
+		g.Worker.Stop() // so that both arrive in one workflow task
+		g.more("a", 3)
+		g.setBounds(0, 0)
+		g.StartWorker()
+		g.after(soon, "3 failed, 1 ready")
+		g.more("b", 3)
+		g.send(api.SignalSetTarget, api.ScaleRequest{Target: new(5)})
+		_, err := rig.Update[any](g.Rig, g.id, api.SignalIncreaseSize, api.ScaleRequest{Delta: 1})
+		wantError(g.Rig, err, fault.Invalid, "")
+		g.after(soon, "3 failed, 1 ready")
+	})
 }
 
 // A failed member is not retried while a lower max has no room for it.
 func TestRetryBeyondMax(t *testing.T) {
-	w := newFakeWorld()
-	fails := false
-	w.inject = overQuota(&fails)
-	runGroup(t, w, bounded(0, 2), map[time.Duration]act{
-		1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			w.change(func() { fails = true })
-			sends(api.SignalIncreaseSize, api.ScaleRequest{RequestID: "a", Delta: 1, Origin: api.OriginPerson})(env)
-		},
-		2 * time.Hour: setsBounds(0, 1),
-		3 * time.Hour: func(*testsuite.TestWorkflowEnvironment) { w.change(func() { fails = false }) },
-		6 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			members := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1}).Members
-			if why := members[1].Failure; why == nil || why.Reason != fault.BeyondMax {
-				t.Errorf("failure %+v", why)
-			}
-			env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "d", Nodes: []string{members[0].ID}, Origin: api.OriginAutoscaler})
-		},
-		7 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1})
-		},
-		8 * time.Hour: end(demoRef),
+	withGroup(t, "min: 0, max: 2, count: 1", func(g *group) {
+		heal := g.overQuota()
+		g.increase(api.OriginPerson, "a", 1)
+		g.after(soon, "1 failed, 1 ready")
+		g.setBounds(0, 1)
+		heal()
+		members := g.after(10*time.Minute, "1 failed, 1 ready").Members
+		if why := members[1].Failure; why == nil || why.Reason != fault.BeyondMax {
+			t.Errorf("failure %+v", why)
+		}
+		g.remove(members[0].ID)
+		g.after(soon, "1 ready")
 	})
 }
 
-// Members that failed before max was lowered are replaced while there is room, and no longer.
+// Members that failed before max was lowered are replaced while there is room, and no longer. One whose replacement is under way is not
+// retried, so its room goes to no other.
 func TestReplacementAfterLowerMax(t *testing.T) {
-	w := newFakeWorld()
-	fails := false
-	w.inject = overQuota(&fails)
-	var replaced, other string
-	runGroup(t, w, bounded(0, 3), map[time.Duration]act{
-		1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			w.change(func() { fails = true })
-			more("a", 2)(env)
-		},
-		2 * time.Hour: setsBounds(0, 2),
-		3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			members := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 2}).Members
-			replaced, other = members[1].ID, members[2].ID
-			w.change(func() { fails = false })
-			replaceFirst(t, &replaced)(env)
-		},
-		4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) { refusesToReplace(t, env, other) },
-		5 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2, api.MemberFailed: 1})
-		},
-		6 * time.Hour: end(demoRef),
-	})
-}
-
-// A failed member whose replacement is under way is not retried, so its room goes to no other member.
-func TestRetryDuringReplacement(t *testing.T) {
-	for name, c := range map[string]struct {
-		origin api.Origin
-		member int // in the status, after the ready one
-	}{
-		"one of the autoscaler": {api.OriginAutoscaler, 1}, "the other of the autoscaler": {api.OriginAutoscaler, 2},
-		"one of a person": {api.OriginPerson, 1}, "the other of a person": {api.OriginPerson, 2},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newFakeWorld()
-			fails, silent, replaced := false, false, ""
-			w.silent = func(cloud.Machine) bool { return silent }
-			w.inject = overQuota(&fails)
-			runGroup(t, w, bounded(0, 3), map[time.Duration]act{
-				1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-					w.change(func() { fails = true })
-					sends(api.SignalIncreaseSize, api.ScaleRequest{RequestID: "a", Delta: 2, Origin: c.origin})(env)
-				},
-				1*time.Hour + 5*time.Second: func(env *testsuite.TestWorkflowEnvironment) { // during the back-off
-					replaced = expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 2}).Members[c.member].ID
-					w.change(func() { fails, silent = false, true })
-					setsBounds(0, 2)(env)
-					replaceFirst(t, &replaced)(env)
-				},
-				1*time.Hour + 5*time.Second + time.Millisecond: onceBooting(t, func(env *testsuite.TestWorkflowEnvironment) {
-					sends(api.SignalResume, api.ScaleRequest{RequestID: "r"})(env)
-					env.RegisterDelayedCallback(func() { w.change(func() { silent = false }) }, time.Millisecond)
-				}),
-				3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-					expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2, api.MemberFailed: 1})
-				},
-				4 * time.Hour: end(demoRef),
+	for _, origin := range []api.Origin{api.OriginAutoscaler, api.OriginPerson} {
+		for _, replaced := range []int{0, 1} {
+			withGroup(t, "min: 0, max: 2, count: 0", func(g *group) {
+				heal := g.overQuota()
+				g.increase(origin, "a", 2)
+				members := g.after(booting, "2 failed").Members
+				heal()
+				g.setBounds(0, 1)
+				g.Must(g.replace(members[replaced].ID))
+				g.after(booting, "1 booting, 2 failed")
+				g.refusesToReplace(members[1-replaced].ID)
+				g.send(api.SignalResume, api.ScaleRequest{RequestID: "r"})
+				g.after(soon, "1 failed, 1 ready")
+				g.refusesToReplace(members[1-replaced].ID)
+				g.wantMade(1, 0)
 			})
-		})
+		}
 	}
 }
 
-// Members that a person requested beyond max get machines as others leave, and no more.
+// Members that a person requested beyond max get machines as others leave, and no more. That room ends no pause and no back-off.
 func TestRoomWithinMax(t *testing.T) {
-	runGroup(t, newFakeWorld(), bounded(1, 1), map[time.Duration]act{
-		1 * time.Hour: sends(api.SignalIncreaseSize, api.ScaleRequest{RequestID: "a", Delta: 2, Origin: api.OriginPerson}),
-		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			first := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 2}).Members[0].ID
-			env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "d", Nodes: []string{first}, Origin: api.OriginAutoscaler})
-		},
-		4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1})
-		},
-		5 * time.Hour: end(demoRef),
+	withGroup(t, fullGroup, func(g *group) {
+		g.increase(api.OriginPerson, "a", 3)
+		g.remove(g.after(soon, "3 failed, 1 ready").Members[0].ID)
+		g.after(soon, "2 failed, 1 ready")
+
+		g.send(api.SignalPause, api.ScaleRequest{})
+		g.remove(g.machines()[0].ID)
+		if s := g.after(soon, "1 draining, 2 failed"); s.Backoff != nil {
+			t.Errorf("the group has tried nothing, and backs off: %+v", s.Backoff)
+		}
+		g.send(api.SignalResume, api.ScaleRequest{})
+		g.after(soon, "1 failed, 1 ready")
+		g.wantMade(3, 2)
+	})
+	withGroup(t, "min: 0, max: 2, count: 1", func(g *group) {
+		heal := g.overQuota()
+		g.increase(api.OriginPerson, "a", 2)
+		g.remove(g.after(booting, "2 failed, 1 ready").Members[0].ID)
+		heal()
+		if s := g.after(soon, "2 failed"); s.Backoff == nil || !time.Now().Before(s.Backoff.Until) {
+			t.Errorf("the group does not back off: %+v", s.Backoff)
+		}
+		g.after(5*time.Minute, "2 ready")
 	})
 }
 
-// Room within max does not end a pause or a back-off. The member gets its machine afterwards.
-func TestRoomWhileGroupWaits(t *testing.T) {
-	increase := sends(api.SignalIncreaseSize, api.ScaleRequest{RequestID: "a", Delta: 2, Origin: api.OriginPerson})
-	deleteFirst := func(t *testing.T, env *testsuite.TestWorkflowEnvironment) {
-		env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "d", Nodes: []string{status(t, env).Members[0].ID}, Origin: api.OriginAutoscaler})
-	}
-	t.Run("paused", func(t *testing.T) {
-		runGroup(t, newFakeWorld(), bounded(0, 1), map[time.Duration]act{
-			1 * time.Hour: increase,
-			2 * time.Hour: sends(api.SignalPause, api.ScaleRequest{RequestID: "p"}),
-			3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) { deleteFirst(t, env) },
-			4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-				if backoff := status(t, env).Backoff; backoff != nil {
-					t.Errorf("the group has tried nothing, and backs off: %+v", backoff)
-				}
-				sends(api.SignalResume, api.ScaleRequest{RequestID: "r"})(env)
-			},
-			5 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-				expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1})
-			},
-			6 * time.Hour: end(demoRef),
-		})
-	})
-	t.Run("backing off", func(t *testing.T) {
-		w := newFakeWorld()
-		fails, before := false, 0
-		w.inject = overQuota(&fails)
-		runGroup(t, w, bounded(0, 2), map[time.Duration]act{
-			1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-				w.change(func() { fails = true })
-				increase(env)
-			},
-			2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-				w.change(func() { before = w.calls["create machine"] })
-				deleteFirst(t, env)
-			},
-			2*time.Hour + 5*time.Second: func(env *testsuite.TestWorkflowEnvironment) {
-				if backoff := status(t, env).Backoff; backoff == nil || !env.Now().Before(backoff.Until) {
-					t.Errorf("the group does not back off: %+v", backoff)
-				}
-				w.change(func() {
-					if n := w.calls["create machine"] - before; n > 0 {
-						t.Errorf("%d machines were requested during the back-off", n)
-					}
-					fails = false
-				})
-			},
-			4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-				expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2})
-			},
-			5 * time.Hour: end(demoRef),
-		})
-	})
-}
-
-// replacingBeyondMax is the state of a group with two members. The first is beyond max and its replacement is wanted; the
-// second is beyond max if it has failed.
-func replacingBeyondMax(in api.GroupInput, second api.MemberPhase) *api.GroupState {
-	member := func(id string, slot int, phase api.MemberPhase) *api.Member {
-		m := &api.Member{ExceedsMax: phase == api.MemberFailed}
-		m.ID, m.Name, m.Slot, m.Phase = id, "demo-worker-"+id, slot, phase
-		m.Group, m.Role, m.Origin, m.Accepted = in.Group, in.Role, api.OriginPerson, simulatedStart.AddDate(1, 0, 0)
-		return m
-	}
-	replaced, other, surge := member("aaaaa", 0, api.MemberFailed), member("bbbbb", 1, second), member("ccccc", 2, api.MemberWanted)
-	surge.Surge, surge.For = true, replaced.ID
-	return &api.GroupState{Seed: "s", Settled: true, Target: 2, Members: []*api.Member{replaced, other, surge}}
-}
-
-// An older Ichor began replacements without asking for room. Such a member is admitted first, and gets no second machine.
-func TestRoomForEarlierReplacement(t *testing.T) {
-	w, in := newFakeWorld(), bounded(0, 1)
-	in.State = replacingBeyondMax(in, api.MemberFailed)
-	runGroup(t, w, in, map[time.Duration]act{2 * time.Hour: end(demoRef)})
-	if got := w.calls["create machine"]; got != 1 {
-		t.Errorf("%d machines were created, want 1", got)
-	}
-}
-
-// A configuration without a max has no room for members that were beyond the former one.
-func TestConfigureWithoutMax(t *testing.T) {
-	runGroup(t, newFakeWorld(), bounded(0, 1), map[time.Duration]act{
-		1 * time.Hour: more("a", 3),
-		2 * time.Hour: setsBounds(0, 0),
-		4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 3})
-		},
-		5 * time.Hour: end(demoRef),
+// A member that the autoscaler requested beyond max gets a machine by a replacement only when the group has room, and then one. If that
+// fails, the member stays as it was.
+func TestReplacementBeyondMax(t *testing.T) {
+	withGroup(t, fullGroup, func(g *group) {
+		g.more("a", 1)
+		members := g.after(soon, "1 failed, 1 ready").Members
+		g.refusesToReplace(members[1].ID)
+		g.remove(members[0].ID)
+		heal := g.overQuota()
+		g.Must(g.replace(members[1].ID))
+		if why := g.after(soon, "1 failed").Members[0].Failure; why == nil || why.Reason != fault.BeyondMax {
+			t.Errorf("after a failed replacement: %+v", why)
+		}
+		heal()
+		g.Must(g.replace(members[1].ID))
+		g.after(soon, "1 ready")
+		g.wantMade(2, 1)
 	})
 }
 
 // A member beyond max whose replacement is under way counts towards max, and gets no second machine.
 func TestReplacementCountsTowardsMax(t *testing.T) {
 	for name, c := range map[string]struct {
-		meanwhile     func(t *testing.T, env *testsuite.TestWorkflowEnvironment, other string)
-		ready, failed int
+		meanwhile func(g *group, other string)
+		want      string
+		created   int
 	}{
-		"another replacement": {refusesToReplace, 1, 1},
-		"an increase":         {func(_ *testing.T, env *testsuite.TestWorkflowEnvironment, _ string) { more("b", 1)(env) }, 1, 2},
-		"the same max":        {func(_ *testing.T, env *testsuite.TestWorkflowEnvironment, _ string) { setsBounds(1, 1)(env) }, 1, 1},
-		"a higher max":        {func(_ *testing.T, env *testsuite.TestWorkflowEnvironment, _ string) { setsBounds(0, 2)(env) }, 2, 0},
+		"another replacement": {(*group).refusesToReplace, "1 failed, 1 ready", 2},
+		"an increase":         {func(g *group, _ string) { g.more("b", 1) }, "2 failed, 1 ready", 2},
+		"the same max":        {func(g *group, _ string) { g.setBounds(1, 1) }, "1 failed, 1 ready", 2},
+		"a higher max":        {func(g *group, _ string) { g.setBounds(0, 2) }, "2 ready", 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newFakeWorld()
-			silent := false
-			w.silent = func(cloud.Machine) bool { return silent }
-			var other, replaced string
-			runGroup(t, w, bounded(0, 1), map[time.Duration]act{
-				3*time.Hour - 2*time.Minute: more("a", 2), // within the time that a member has for its machine
-				3*time.Hour - time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
-					members := status(t, env).Members
-					replaced, other = members[1].ID, members[2].ID
-					env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "d", Nodes: []string{members[0].ID}, Origin: api.OriginAutoscaler})
-				},
-				3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-					w.change(func() { silent = true })
-					replaceFirst(t, &replaced)(env)
-				},
-				3*time.Hour + time.Millisecond: onceBooting(t, func(env *testsuite.TestWorkflowEnvironment) {
-					expect(t, env, map[api.MemberPhase]int{api.MemberBooting: 1, api.MemberFailed: 2})
-					c.meanwhile(t, env, other)
-					env.RegisterDelayedCallback(func() { w.change(func() { silent = false }) }, time.Millisecond)
-				}),
-				5 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-					want := map[api.MemberPhase]int{api.MemberReady: c.ready}
-					if c.failed > 0 {
-						want[api.MemberFailed] = c.failed
-					}
-					expect(t, env, want)
-				},
-				6 * time.Hour: end(demoRef),
+			withGroup(t, fullGroup, func(g *group) {
+				g.more("a", 2)
+				members := g.status().Members
+				g.remove(members[0].ID)
+				g.after(time.Minute, "2 failed")
+				g.Must(g.replace(members[1].ID))
+				g.after(booting, "1 booting, 2 failed")
+				c.meanwhile(g, members[2].ID)
+				g.after(soon, c.want)
+				g.wantMade(c.created, 1)
 			})
-			if got := w.calls["create machine"]; got != 1+c.ready { // the first machine was deleted
-				t.Errorf("%d machines were created, want %d", got, 1+c.ready)
-			}
 		})
 	}
 }
 
-// An admitted member counts towards max in the next run, too.
-func TestAdmittedInTheNextRun(t *testing.T) {
-	w, in := newFakeWorld(), bounded(0, 1)
-	in.State = replacingBeyondMax(in, api.MemberWanted)
-	in.State.Members[0].Admitted = true
-	runGroup(t, w, in, map[time.Duration]act{2 * time.Hour: end(demoRef)})
-	if got := w.calls["create machine"]; got != 1 {
-		t.Errorf("%d machines were created", got)
+// A run begins while the replacement of a member beyond max is wanted. That member has the room, also if no run has admitted it yet.
+func TestRoomInTheNextRun(t *testing.T) {
+	for other, admitted := range map[api.MemberPhase]bool{api.MemberFailed: false, api.MemberWanted: true} {
+		withGroup(t, "min: 0, max: 1, count: 0", func(g *group) {
+			var members []*api.Member
+			for slot, phase := range []api.MemberPhase{api.MemberFailed, other, api.MemberWanted} {
+				m := &api.Member{Slot: slot, ExceedsMax: phase == api.MemberFailed}
+				m.ID, m.Name, m.Phase = fmt.Sprint("aaaa", slot), fmt.Sprint("demo-worker-aaaa", slot), phase
+				m.Group, m.Role, m.Origin, m.Accepted = g.in.Group, g.in.Role, api.OriginPerson, time.Now()
+				members = append(members, m)
+			}
+			members[0].Admitted, members[2].Surge, members[2].For = admitted, true, members[0].ID
+			g.restart(func(in *api.GroupInput) {
+				in.State = &api.GroupState{Seed: "s", Settled: true, Target: 2, Members: members}
+			})
+			g.after(soon, "1 failed, 1 ready")
+			g.wantMade(1, 0)
+		})
 	}
-}
-
-// No request lets a group with max 0 grow.
-func TestMaxZeroIsALimit(t *testing.T) {
-	runGroup(t, newFakeWorld(), bounded(0, 0), map[time.Duration]act{
-		1 * time.Hour: more("a", 3),
-		2 * time.Hour: sends(api.SignalSetTarget, api.ScaleRequest{RequestID: "b", Target: new(5)}),
-		3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			update(env, t, api.SignalIncreaseSize, "c", api.ScaleRequest{Delta: 1}, func(api.ScaleResult, error) {})
-		},
-		4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1})
-		},
-		5 * time.Hour: end(demoRef),
-	})
 }

@@ -1,166 +1,161 @@
-package workflows
+package workflows_test
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"go.temporal.io/sdk/interceptor"
-	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/worker"
-	"go.temporal.io/sdk/workflow"
+	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/activities/attempt"
-	"github.com/ichor-project/ichor/activities/temporalact"
-	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/rig"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// withMachines returns a world in which a group has machines with these ids.
-func withMachines(in api.GroupInput, ids ...string) *fakeWorld {
-	w := newFakeWorld()
-	for _, id := range ids {
-		w.machines = append(w.machines, cloud.Machine{
-			Name: id, State: cloud.MachineRunning, Public: "192.0.2.9", ProviderID: "fake://" + id,
-			Ref: cloud.MachineRef{ID: id, Cloud: "c-" + id, Owner: cloud.Owner{Cluster: demoRef, Group: in.Group}},
-		})
-	}
-	return w
+func resumed(in *api.GroupInput) { in.Resumed = true }
+
+func standalone(in *api.GroupInput) {
+	in.Standalone = &api.Standalone{Kube: wire.KubeTarget{Kubeconfig: wire.InCluster}}
 }
 
-// restarting makes the run of a group the one after a reset, and collects its reports.
-type restarting struct {
-	interceptor.WorkerInterceptorBase
-	reports []api.GroupReport
-}
-
-func (r *restarting) prepare(w *fakeWorld, in api.GroupInput, least int) {
-	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
-		w.record.GroupWorkflows = []string{cluster.GroupID("demo", in.Group)}
-		w.record.Spec.NodeGroups = []cluster.NodeGroup{{Name: "worker", Flavor: in.Flavor, Min: least, Max: 5}}
-		env.SetContinuedExecutionRunID("reset")
-		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}, r}})
-	}
-}
-
-func (r *restarting) InterceptWorkflow(_ workflow.Context, next interceptor.WorkflowInboundInterceptor) interceptor.WorkflowInboundInterceptor {
-	return &restartingInbound{interceptor.WorkflowInboundInterceptorBase{Next: next}, r}
-}
-
-type restartingInbound struct {
-	interceptor.WorkflowInboundInterceptorBase
-	of *restarting
-}
-
-func (i *restartingInbound) Init(next interceptor.WorkflowOutboundInterceptor) error {
-	return i.Next.Init(&restartingOutbound{interceptor.WorkflowOutboundInterceptorBase{Next: next}, i.of})
-}
-
-type restartingOutbound struct {
-	interceptor.WorkflowOutboundInterceptorBase
-	of *restarting
-}
-
-func (o *restartingOutbound) SignalExternalWorkflow(ctx workflow.Context, id, run, signal string, message any) workflow.Future {
-	if report, ok := message.(api.GroupReport); ok {
-		o.of.reports = append(o.of.reports, report)
-	}
-	return o.Next.SignalExternalWorkflow(ctx, id, run, signal, message)
-}
-
-// An upgrade leaves out members that boot, so the first report has the nodes as they are. One that is not ready does not keep the
-// group below its min.
-func TestRestartedGroupReadsNodesBeforeItReports(t *testing.T) {
-	in := groupInput(0)
-	in.Resumed = true
-	w, r := withMachines(in, "well", "down"), &restarting{}
-	w.silent = func(m cloud.Machine) bool { return m.Name == "down" }
-	r.prepare(w, in, 3)
-	runGroup(t, w, in, map[time.Duration]act{
-		time.Second: func(env *testsuite.TestWorkflowEnvironment) {
-			if s := status(t, env); !s.Adopting {
-				t.Errorf("before it knows its machines: %+v", s)
-			}
-		},
-		10 * time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
-			if s := status(t, env); s.Adopting || s.Target != 3 {
-				t.Errorf("afterwards: %+v", s)
-			}
-			end(demoRef)(env)
-		},
+// Machines of an earlier workflow of the group are adopted. Requests that are acknowledged before that are part of the status.
+func TestGroupAdopts(t *testing.T) {
+	withGroup(t, "min: 0, max: 5, count: 2", func(g *group) {
+		g.On("ListMachines", rig.Fails(fault.Invalid, "down"))
+		g.restart(resumed)
+		g.more("a", 1)
+		if s := g.after(5*time.Minute, ""); len(s.Inbox) != 1 {
+			t.Errorf("an acknowledged request is nowhere in the status: %+v", s)
+		}
+		g.On("ListMachines", nil)
+		g.Await("it has all machines", func() bool { return !g.status().LacksMachines() && len(g.machines()) > 2 })
+		g.after(soon, "3 ready")
+		g.wantMade(3, 0)
 	})
-	well := func(m api.MemberStatus) bool { return m.ID == "well" && m.Phase == api.MemberReady }
-	if first := r.reports[0]; !first.Full || !first.Restarted || !slices.ContainsFunc(first.Members, well) {
-		t.Errorf("first report: %+v", first)
-	}
 }
 
-// A restore deletes the old control planes last. A group that has restarted meanwhile does not know that they are replaced.
-func TestRestartedGroupReplacesNoControlPlaneTwice(t *testing.T) {
-	in := groupInput(0)
-	in.Group, in.Role, in.Resumed = cluster.ControlPlaneGroup, cluster.RoleControlPlane, true
-	w := withMachines(in, "old", "new")
-	(&restarting{}).prepare(w, in, 0)
-	runGroup(t, w, in, map[time.Duration]act{
-		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			request := temporalact.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: "old", OutOfEtcd: true, Lost: true, Replaced: true}
-			update(env, t, api.UpdateReplace, "delete", request, func(_ temporalact.ReplaceResult, err error) {
-				if err != nil {
-					t.Error(err)
-				}
-			})
-		},
-		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			if s := status(t, env); len(s.Members) != 1 || s.Members[0].ID != "new" {
-				t.Errorf("members: %+v", s.Members)
+// Adopted machines whose nodes are not ready are not deleted, and are watched rarely.
+func TestAdoptedMachinesStay(t *testing.T) {
+	withGroup(t, "min: 0, max: 5, count: 1", func(g *group) {
+		g.World.BreakKubelet(g.machines()[0].Name)
+		g.restart(standalone)
+		time.Sleep(time.Hour)
+		before := len(g.Calls("WatchGroup"))
+		time.Sleep(time.Hour)
+		if n := len(g.Calls("WatchGroup")) - before; n > 8 || len(g.status().Members) != 1 {
+			t.Errorf("%d watches within an hour of %+v", n, g.status().Members)
+		}
+		g.wantMade(1, 0)
+	}, "--node-interval", "10m")
+}
+
+// The provider has started the group in the place of a paused one of an older release.
+func TestHealedStandaloneGroupStaysPaused(t *testing.T) {
+	withGroup(t, emptyGroup, func(g *group) {
+		terminate(g.Rig, g.id)
+		standalone(&g.in)
+		_, err := g.Client.ExecuteWorkflow(g.T.Context(), client.StartWorkflowOptions{
+			ID: g.id, TaskQueue: api.TaskQueue, Memo: map[string]any{api.MemoHealed: true, api.MemoWasPaused: true},
+		}, api.TypeScaleNodeGroup, g.in)
+		g.Must(err)
+		g.more("a", 1)
+		if s := g.after(soon, "1 wanted"); s.Paused == nil {
+			t.Errorf("status: %+v", s)
+		}
+	})
+}
+
+// A group that is started by hand takes the record's bounds and the cloud's machines, not those of its input. An upgrade leaves out
+// members that boot, so the first report has the nodes as they are. One that is not ready does not keep the group below its min.
+func TestGroupThatIsStartedByHand(t *testing.T) {
+	withGroup(t, "min: 0, max: 5, count: 2", func(g *group) {
+		well, down := g.machines()[0], g.machines()[1]
+		g.World.BreakKubelet(down.Name)
+		terminate(g.Rig, g.id)
+		g.ChangeRecord(func(rec *cluster.Record) { rec.Spec.NodeGroups[0].Min, rec.Spec.NodeGroups[0].Max = 3, 9 })
+		old := api.GroupMember{MemberStatus: api.MemberStatus{ID: "old", Phase: api.MemberWanted}}
+		g.in.State = &api.GroupState{Target: 1, Members: []*api.Member{{GroupMember: old}}}
+		run := g.Start(g.id, api.TypeScaleNodeGroup, g.in).GetRunID()
+		if s := g.status(); !s.Adopting {
+			t.Errorf("before it knows its machines: %+v", s)
+		}
+		if s := g.after(10*time.Minute, "1 joined, 2 ready"); s.Adopting || s.Max != 9 || !strings.Contains(s.Requests[0].Message, "was started by hand") {
+			t.Errorf("afterwards: %+v", s)
+		}
+		g.wantMade(3, 0)
+		var first api.GroupReport
+		for _, e := range slices.Backward(history(g.Rig, g.id, run)) {
+			if sent := e.GetSignalExternalWorkflowExecutionInitiatedEventAttributes(); sent.GetSignalName() == api.SignalReport {
+				first = api.GroupReport{}
+				g.Must(json.Unmarshal(sent.GetInput().GetPayloads()[0].GetData(), &first))
 			}
-			end(demoRef)(env)
-		},
+		}
+		if !first.Full || !first.Restarted || !slices.ContainsFunc(first.Members, func(m api.MemberStatus) bool { return m.ID == well.ID && m.Ready() }) {
+			t.Errorf("first report: %+v", first)
+		}
+	})
+}
+
+// Old inputs of groups and of the steps of other workflows change nothing.
+func TestCopiesOfOldRuns(t *testing.T) {
+	rig.Test(t, func(r *rig.Rig) {
+		r.Create(rig.Spec(1, "min: 0, max: 5, count: 1"))
+		in, was, events := groupOf(r, rig.Workers).in, r.Record(), len(r.World.Events())
+		for kind, c := range map[string]struct {
+			id string
+			in any
+		}{
+			api.TypeHoldImage:   {cluster.ImageID("", "a", ""), api.ImageInput{Account: "a", User: was.Ref, Release: true}},
+			api.TypeRepairNodes: {cluster.RepairID("demo"), api.RepairNodesInput{Cluster: was.Ref}},
+			api.TypeUpgradeNode: {cluster.NodeWorkID("demo", ""), api.NodeUpgradeInput{Ref: was.Ref}},
+		} {
+			wantError(r, r.Wait(r.Start(c.id, kind, c.in), nil), fault.Invalid, kind+" is started only by other workflows")
+		}
+		terminate(r, rig.Workers)
+		for why, change := range map[string]func(*cluster.Record){
+			"belongs to another cluster":    func(rec *cluster.Record) { rec.Ref.UID = "later" },
+			"its cluster is deleted":        func(rec *cluster.Record) { rec.Phase = cluster.PhaseDeleted },
+			"its cluster has no such group": func(rec *cluster.Record) { rec.Spec.NodeGroups = nil },
+		} {
+			edit(r, "GetRecord", func(_ rig.Call, rec *cluster.Record) { change(rec) })
+			wantError(r, r.Wait(r.Start(rig.Workers, api.TypeScaleNodeGroup, in), nil), fault.Conflict, why)
+		}
+		if did := r.World.Events()[events:]; len(did) > 0 {
+			t.Errorf("they did %v", did)
+		}
 	})
 }
 
 // An end that arrives while a group waits for earlier creates must not leave the machines that it was about to adopt.
 func TestGroupAdoptsBeforeItEnds(t *testing.T) {
-	in := groupInput(0)
-	in.Resumed = true
-	w := withMachines(in, "old")
-	runGroup(t, w, in, map[time.Duration]act{time.Millisecond: end(demoRef)})
-	if len(w.machines) != 0 {
-		t.Errorf("left: %v", w.machines)
-	}
+	withGroup(t, "min: 0, max: 5, count: 1", func(g *group) { g.restart(resumed) })
 }
 
 // The reset of an old deletion or upgrade sends its request again, to the groups of a cluster that was recovered with the same uid.
 func TestEndAsksTheRecord(t *testing.T) {
-	for name, tc := range map[string]struct {
+	for _, c := range []struct {
 		request api.EndGroup
 		agree   func(*cluster.Record)
 	}{
-		"with the cluster": {api.EndGroup{Cluster: demoRef, WholeCluster: true}, func(r *cluster.Record) { r.Phase = cluster.PhaseDeleting }},
-		"removed":          {api.EndGroup{Cluster: demoRef, Removed: true}, func(r *cluster.Record) { r.Spec.NodeGroups = nil }},
+		{api.EndGroup{WholeCluster: true}, func(rec *cluster.Record) { rec.Phase = cluster.PhaseDeleting }},
+		{api.EndGroup{Removed: true}, func(rec *cluster.Record) { rec.Spec.NodeGroups = nil }},
 	} {
-		t.Run(name, func(t *testing.T) {
-			in := groupInput(0)
-			in.Resumed = true
-			w := withMachines(in, "old")
-			send := func(env *testsuite.TestWorkflowEnvironment) { env.SignalWorkflow(api.SignalEnd, tc.request) }
-			runGroup(t, w, in, map[time.Duration]act{
-				time.Millisecond: send, // before it has adopted the machine
-				time.Hour:        send,
-				2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-					s := status(t, env)
-					if s.Ending || len(s.Members) != 1 || len(s.Refused) != 2 || !strings.Contains(s.Refused[0].Cause, "out of date") {
-						t.Errorf("%+v", s)
-					}
-					w.change(func() { tc.agree(&w.record) })
-					send(env)
-				},
-			})
-			if len(w.machines) != 0 {
-				t.Errorf("left: %v", w.machines)
+		withGroup(t, "min: 0, max: 5, count: 1", func(g *group) {
+			c.request.Cluster = g.in.Cluster
+			g.restart(resumed)
+			for refusals := 1; refusals <= 2; refusals++ { // the first comes before it has adopted the machine
+				g.end(c.request)
+				if s := g.after(5*time.Minute, "1 ready"); s.Ending || len(s.Refused) != refusals || !strings.Contains(s.Refused[0].Cause, "out of date") {
+					t.Errorf("%+v", s)
+				}
 			}
+			g.ChangeRecord(c.agree)
+			g.end(c.request)
+			g.Await("the group has ended, and its machine is gone", func() bool { return !g.Runs(g.id) && len(g.machines()) == 0 })
 		})
 	}
 }

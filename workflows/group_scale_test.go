@@ -1,363 +1,306 @@
-package workflows
+package workflows_test
 
 import (
-	"context"
 	"fmt"
+	"math/rand/v2"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/mock"
-	"go.temporal.io/sdk/testsuite"
-
-	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/rig"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func scalable(count, least, most int) api.GroupInput {
-	in := groupInput(count)
-	in.Min, in.Max = least, most
-	return in
-}
-
-func sends(op string, req api.ScaleRequest) act {
-	return func(env *testsuite.TestWorkflowEnvironment) { env.SignalWorkflow(op, req) }
-}
-
-func more(id string, n int) act {
-	return sends(api.SignalIncreaseSize, api.ScaleRequest{RequestID: id, Delta: n, Origin: api.OriginAutoscaler})
-}
-
-func target(n int) *int { return &n }
-
-// expect checks a status: the target is the number of members that count towards it.
-func expect(t *testing.T, env *testsuite.TestWorkflowEnvironment, want map[api.MemberPhase]int) api.GroupStatus {
-	t.Helper()
-	s := status(t, env)
-	got, counted := map[api.MemberPhase]int{}, 0
-	for _, m := range s.Members {
-		got[m.Phase]++
-		if m.Counted() {
-			counted++
-		}
-	}
-	if fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("members %v, want %v", got, want)
-	}
-	if s.Target != counted {
-		t.Errorf("target %d, but %d places count", s.Target, counted)
-	}
-	return s
-}
-
+// A Node object is deleted by its uid, and only after its machine.
 func TestGroupGrowsAndShrinks(t *testing.T) {
-	w := newFakeWorld()
-	w.inject = func(op string, n int) (error, error) {
-		if op == "delete machine" && n <= 2 { // its Node object waits, too
-			return fault.New(fault.Invalid, op, "deletion protection"), nil
-		}
-		return nil, nil
-	}
-	runGroup(t, w, scalable(1, 1, 5), map[time.Duration]act{
-		1 * time.Hour: more("a", 2),
-		2 * time.Hour: more("a", 2), // once only
-		3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 3})
-			if s.Template == nil || s.Template.Allocatable.MemoryBytes == 0 {
+	withGroup(t, "min: 1, max: 5, count: 1", func(g *group) {
+		for range 2 { // it counts once
+			g.more("a", 2)
+			if s := g.after(soon, "3 ready"); s.Template == nil || s.Template.Allocatable.MemoryBytes == 0 {
 				t.Errorf("template: %+v", s.Template)
 			}
-		},
-		4 * time.Hour: sends(api.SignalSetTarget, api.ScaleRequest{Target: target(1)}),
-		5 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1})
-		},
-		6 * time.Hour: end(demoRef),
-	})
-	if len(w.drained) != 2 || len(w.forgotten) != 2 || len(w.nameless) > 0 || len(w.early) > 0 {
-		t.Errorf("drained %v, Node objects deleted %v, by their names only %v, before their machines %v", w.drained, w.forgotten, w.nameless, w.early)
-	}
-	if slices.Sort(w.cordoned); len(slices.Compact(w.cordoned)) != 2 {
-		t.Errorf("cordoned %v", w.cordoned)
-	}
-	if w.calls["create machine"] != 3 {
-		t.Errorf("creates: %v", w.creates)
-	}
-}
-
-// Nodes that the autoscaler deletes are not drained again. Every kind of name is accepted,
-// and a repeated request succeeds without effect.
-func TestAutoscalerDeletes(t *testing.T) {
-	w := newFakeWorld()
-	placeholder := api.PlaceholderInstance("demo", "worker", "a", 1)
-	runGroup(t, w, scalable(1, 0, 5), map[time.Duration]act{
-		1 * time.Hour: more("a", 2),
-		2 * time.Hour: sends(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "b", Nodes: []string{placeholder}, Origin: api.OriginAutoscaler}),
-		3 * time.Hour: sends(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "c", Nodes: []string{placeholder}, Origin: api.OriginAutoscaler}),
-		4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2})
-			if last := s.Requests[len(s.Requests)-1]; !last.Accepted || last.Target != 2 {
-				t.Errorf("repeated deletion: %+v", last)
-			}
-			env.SignalWorkflow(api.SignalDeleteNodes,
-				api.ScaleRequest{Nodes: []string{s.Members[0].ProviderID, s.Members[1].Name}, Origin: api.OriginAutoscaler})
-		},
-		5 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) { expect(t, env, map[api.MemberPhase]int{}) },
-		6 * time.Hour: end(demoRef),
-	})
-	if len(w.drained) != 0 || len(w.forgotten) != 3 || len(w.machines) != 0 {
-		t.Errorf("drained %v, Node objects deleted %v, left %v", w.drained, w.forgotten, w.machines)
-	}
-}
-
-// A member whose machine the cloud refuses counts towards the target until the autoscaler
-// removes it. After a pause the group returns to its min.
-func TestQuotaFailsMember(t *testing.T) {
-	w := newFakeWorld()
-	full := true
-	w.inject = func(op string, n int) (error, error) {
-		if op == "create machine" && n > 1 && full {
-			return fault.New(fault.Quota, op, "quota of servers reached"), nil
 		}
-		return nil, nil
-	}
-	runGroup(t, w, scalable(1, 1, 5), map[time.Duration]act{
-		1 * time.Hour: more("a", 1),
-		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1})
-			i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.Phase == api.MemberFailed })
-			if f := s.Members[i].Failure; f == nil || f.Kind != fault.Quota {
-				t.Errorf("failure: %+v", f)
-			}
-			env.SignalWorkflow(api.SignalDeleteNodes,
-				api.ScaleRequest{Nodes: []string{s.Members[i].Instance, s.Members[1-i].Name}, Origin: api.OriginAutoscaler})
-		},
-		2*time.Hour + 10*time.Minute: func(*testsuite.TestWorkflowEnvironment) { w.change(func() { full = false }) },
-		4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1})
-		},
-		5 * time.Hour: end(demoRef),
+		heal := failWrites(g.Rig, "DeleteMachine", fault.Invalid, "deletion protection")
+		g.World.Fail("Flavors", "", fault.New(fault.Invalid, "list flavors", "not in this region"))
+		g.setBounds(1, 4)
+		g.send(api.SignalSetTarget, api.ScaleRequest{Target: new(1)})
+		g.after(time.Hour, "2 deleting, 1 ready")
+		if calls := g.Calls("DeleteMachine", "GetNodeTemplate"); len(calls) > 60 || len(g.Calls("DeleteNode")) > 0 {
+			t.Errorf("%d calls that fail for good within an hour; deleted Node objects: %v", len(calls), g.Calls("DeleteNode"))
+		}
+		heal()
+		g.Await("they are deleted", func() bool { return len(g.status().Members) == 1 })
+		g.wantMade(3, 2)
+		nodes := rig.Inputs[kubeact.DeleteNodeInput](g.Rig, "DeleteNode")
+		if len(nodes) != 2 || slices.ContainsFunc(nodes, func(in kubeact.DeleteNodeInput) bool { return in.UID == "" || len(in.Machines) == 0 }) {
+			t.Errorf("deleted Node objects: %+v", nodes)
+		}
 	})
 }
 
-// slowWatch replaces the activity WatchGroup, which polls in real time. Each call takes half a minute of
-// the workflow's time.
-func slowWatch(w *fakeWorld) func(*testsuite.TestWorkflowEnvironment) {
-	return func(env *testsuite.TestWorkflowEnvironment) {
-		env.OnActivity("WatchGroup", mock.Anything, mock.Anything).After(30 * time.Second).Return(
-			func(_ context.Context, in watch.WatchGroupInput) (watch.WatchGroupResult, error) {
-				w.mu.Lock()
-				defer w.mu.Unlock()
-				out := watch.WatchGroupResult{Members: slices.Clone(in.Known)}
-				for i := range out.Members {
-					f := &out.Members[i]
-					for _, m := range w.machines {
-						if m.Ref.Cloud == f.CloudID {
-							f.State, f.ProviderID = m.State, m.ProviderID
-							f.NodeReady = !w.silent(m)
-						}
-					}
-				}
-				return out, nil
-			})
-	}
+// Nodes that the autoscaler deletes are not drained again. Every kind of name is accepted, and a repeated request succeeds without effect.
+func TestAutoscalerDeletes(t *testing.T) {
+	withGroup(t, "min: 0, max: 5, count: 1", func(g *group) {
+		g.more("a", 2)
+		s := g.after(10*time.Minute, "3 ready") // the autoscaler knows them by then
+		for range 2 {
+			g.remove(instanceOf("a", 1))
+			s = g.after(soon, "2 ready")
+			if last := s.Requests[len(s.Requests)-1]; !last.Accepted || last.Target != 2 {
+				t.Errorf("the result is %+v", last)
+			}
+		}
+		g.remove(s.Members[0].ProviderID, s.Members[1].Name)
+		g.after(soon, "")
+		if drains, nodes := len(g.Calls("DrainNode")), len(g.Calls("DeleteNode")); drains != 0 || nodes != 3 {
+			t.Errorf("%d drains, %d Node objects deleted", drains, nodes)
+		}
+	})
 }
 
-// A machine whose node never joins is replaced once. Then the member has failed, and both
-// machines are deleted.
+// A member whose machine the cloud refuses counts towards the target until the autoscaler removes it. After a back-off the group
+// returns to its min. Resume retries a failed member under a new id, and keeps the old one as an alias.
+func TestQuotaFailsMember(t *testing.T) {
+	withGroup(t, "min: 1, max: 5, count: 1", func(g *group) {
+		heal := g.overQuota()
+		g.more("a", 1)
+		members := g.after(soon, "1 failed, 1 ready").Members
+		if f := members[1].Failure; f == nil || f.Kind != fault.Quota {
+			t.Errorf("failure: %+v", f)
+		}
+		g.remove(members[1].Instance, members[0].Name)
+		heal()
+		g.after(10*time.Minute, "1 ready")
+
+		heal = g.overQuota()
+		g.more("b", 1)
+		g.after(soon, "1 failed, 1 ready")
+		heal()
+		g.send(api.SignalResume, api.ScaleRequest{RequestID: "again"})
+		if m := g.after(soon, "2 ready").Members[1]; m.Instance != instanceOf("again", 0) || !slices.Contains(m.Aliases, instanceOf("b", 0)) {
+			t.Errorf("the retried member: %+v", m)
+		}
+	})
+}
+
+// A machine whose node never joins is replaced once. Then the member has failed, and both machines are deleted.
 func TestNeverJoins(t *testing.T) {
-	w := newFakeWorld()
-	w.silent = func(m cloud.Machine) bool { return m.Name != w.machines[0].Name }
-	w.mocks = slowWatch(w)
-	var first string
-	runGroup(t, w, scalable(1, 0, 5), map[time.Duration]act{
-		1*time.Hour - time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1})
-		},
-		1 * time.Hour: more("a", 1),
-		1*time.Hour + 5*time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
-			for _, m := range expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberBooting: 1}).Members {
-				if m.Phase == api.MemberBooting {
-					first = m.ProviderID
-				}
-			}
-		},
-		1*time.Hour + 9*time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
-			for _, m := range expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberBooting: 1}).Members {
-				if m.Phase == api.MemberBooting && (m.Replaces != 1 || !slices.Contains(m.Aliases, first) ||
-					m.Instance != api.PlaceholderInstance("demo", "worker", "a", 0)) {
-					t.Errorf("replacement: %+v", m)
-				}
-			}
-		},
+	withGroup(t, "min: 0, max: 5, count: 0", func(g *group) {
 		// The autoscaler asks every ten seconds, and gives up after 15 minutes.
-		1*time.Hour + 15*time.Minute - 10*time.Second: func(env *testsuite.TestWorkflowEnvironment) {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1})
-			if s.Backoff == nil || s.Backoff.Failures != 1 {
-				t.Errorf("backoff: %+v", s.Backoff)
-			}
-			if len(w.machines) != 1 {
-				t.Errorf("machines: %v", w.machines)
-			}
-			// The autoscaler may still know the first machine's id.
-			env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{Nodes: []string{first}, Origin: api.OriginAutoscaler})
-		},
-		3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1})
-		},
-		4 * time.Hour: end(demoRef),
+		givesUp := time.Now().Add(15*time.Minute - 10*time.Second)
+		g.more("a", 1)
+		first := g.after(booting, "1 booting").Members[0]
+		g.World.BreakKubelet(first.Name)
+		g.Await("it is replaced", func() bool { return len(g.events(world.Created)) == 2 })
+		time.Sleep(booting)
+		members := g.status().Members
+		second := members[slices.IndexFunc(members, api.GroupMember.Counted)]
+		if second.Replaces != 1 || !slices.Contains(second.Aliases, first.ProviderID) || second.Instance != instanceOf("a", 0) {
+			t.Errorf("replacement: %+v", second)
+		}
+		g.World.BreakKubelet(second.Name)
+		if s := g.after(time.Until(givesUp), "1 failed"); s.Backoff == nil || s.Backoff.Failures != 1 {
+			t.Errorf("back-off: %+v", s.Backoff)
+		}
+		g.remove(first.ProviderID) // the autoscaler may still know that id
+		g.after(soon, "")
+		g.wantMade(2, 2)
 	})
-	if n := w.calls["create machine"]; n != 3 {
-		t.Errorf("%d creates", n)
-	}
 }
 
-// An increase beyond max that came as a signal is counted, but no machine is created. As an
-// update it is refused with the reason.
-func TestBeyondMax(t *testing.T) {
-	w := newFakeWorld()
-	var refused error
-	runGroup(t, w, scalable(1, 0, 3), map[time.Duration]act{
-		1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) { more("a", 2)(env); more("b", 2)(env) },
-		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 3, api.MemberFailed: 2})
-			if s.Target != 5 {
-				t.Errorf("target %d", s.Target)
-			}
-			env.UpdateWorkflow(api.SignalSetTarget, "u1", &testsuite.TestUpdateCallback{
-				OnReject: func(err error) { refused = err }, OnAccept: func() {}, OnComplete: func(any, error) {},
-			}, api.ScaleRequest{RequestID: "u1", Target: target(9)})
-		},
-		3 * time.Hour: sends(api.SignalDecreaseTargetSize, api.ScaleRequest{RequestID: "c", Delta: 4, Origin: api.OriginAutoscaler}),
-		4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 3})
-		},
-		5 * time.Hour: end(demoRef),
-	})
-	const refusal = "outside of the group's min 0 and max 3; change that limit in the cluster's file, then: ichor apply"
-	if refused == nil || !strings.Contains(refused.Error(), refusal) {
-		t.Errorf("refused: %v", refused)
-	}
-	if w.calls["create machine"] != 3 {
-		t.Errorf("creates %v", w.creates)
-	}
-}
-
-// A cancelled request has no effect, whether the cancellation arrives before it, with it,
-// or after its machines exist.
+// A cancelled request has no effect, whether the cancellation arrives before it, with it, or after its machines exist. Requests whose
+// ids begin with its id stay.
 func TestCancelRequest(t *testing.T) {
-	w := newFakeWorld()
-	cancel := func(id string) act {
-		return sends(api.SignalCancelRequest, api.ScaleRequest{Cancel: id, Origin: api.OriginAutoscaler})
-	}
-	runGroup(t, w, scalable(1, 0, 5), map[time.Duration]act{
-		1 * time.Hour:             cancel("a"),
-		1*time.Hour + time.Minute: more("a", 2),
-		2 * time.Hour:             func(env *testsuite.TestWorkflowEnvironment) { more("b", 2)(env); cancel("b")(env) },
-		3 * time.Hour:             more("c", 2),
-		4 * time.Hour:             cancel("c"),
-		5 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1})
-			if len(w.machines) != 1 {
-				t.Errorf("machines: %v", w.machines)
-			}
-		},
-		6 * time.Hour: end(demoRef),
+	withGroup(t, "min: 0, max: 5, count: 0", func(g *group) {
+		cancel := func(id string) {
+			g.send(api.SignalCancelRequest, api.ScaleRequest{Cancel: id, Origin: api.OriginAutoscaler})
+		}
+		cancel("a")
+		g.more("a", 2)
+		g.more("b", 2)
+		cancel("b")
+		g.after(soon, "")
+		g.more("c", 1)
+		g.more("c-1", 2)
+		g.after(soon, "3 ready")
+		cancel("c")
+		if g.after(soon, "2 ready"); len(g.machines()) != 2 {
+			t.Errorf("%d machines", len(g.machines()))
+		}
 	})
-	if len(w.machines) != 0 {
-		t.Errorf("left: %v", w.machines)
-	}
 }
 
-// A paused group accepts increases that come as signals and creates their machines after
-// resume.
+// A paused group sends no more creates. It accepts increases that come as signals, and creates their machines after resume.
 func TestPause(t *testing.T) {
-	w := newFakeWorld()
-	runGroup(t, w, scalable(1, 0, 5), map[time.Duration]act{
-		1 * time.Hour:               sends(api.SignalPause, api.ScaleRequest{Reason: "maintenance"}),
-		1*time.Hour + time.Minute:   more("a", 1),
-		1*time.Hour + 2*time.Minute: sends(api.SignalSetTarget, api.ScaleRequest{RequestID: "b", Target: target(5)}),
-		1*time.Hour + 3*time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberWanted: 1})
-			if last := s.Requests[len(s.Requests)-1]; last.Accepted || !strings.Contains(last.Message, "maintenance") {
-				t.Errorf("answer while paused: %+v", last)
-			}
-			env.SignalWorkflow(api.SignalResume, nil)
-		},
-		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			if s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2}); s.Paused != nil {
-				t.Errorf("paused: %+v", s.Paused)
-			}
-		},
-		3 * time.Hour: end(demoRef),
-	})
-}
-
-// A machine that was deleted in the cloud is replaced, an unknown one is shown but not
-// touched, and a duplicate is deleted.
-func TestInspect(t *testing.T) {
-	w := newFakeWorld()
-	runGroup(t, w, scalable(2, 0, 5), map[time.Duration]act{
-		1 * time.Hour: func(*testsuite.TestWorkflowEnvironment) {
-			w.change(func() {
-				twin := w.machines[1]
-				twin.Ref.Cloud = "twin"
-				stranger := cloud.Machine{Name: "stranger", Ref: cloud.MachineRef{ID: "zzzzz", Cloud: "x", Owner: twin.Ref.Owner}}
-				w.machines = append(w.machines[1:], twin, stranger)
-			})
-		},
-		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2})
-			if len(s.Unknown) != 1 || !strings.Contains(s.Unknown[0], "stranger") {
-				t.Errorf("unknown: %v", s.Unknown)
-			}
-			if len(w.machines) != 3 {
-				t.Errorf("machines: %v", w.machines)
-			}
-		},
-		3 * time.Hour: end(demoRef),
+	withGroup(t, "min: 0, max: 30, count: 0, antiAffinity: false", func(g *group) {
+		g.On("EnsureMachine", late(booting))
+		g.more("a", 22)
+		g.send(api.SignalPause, api.ScaleRequest{Reason: "maintenance"})
+		g.more("b", 1)
+		g.send(api.SignalSetTarget, api.ScaleRequest{Target: new(5)})
+		time.Sleep(soon)
+		g.wantMade(20, 0) // they were under way
+		if s := g.status(); s.Target != 23 || !strings.Contains(s.Requests[len(s.Requests)-1].Message, "maintenance") {
+			t.Errorf("target %d after %+v", s.Target, s.Requests)
+		}
+		g.Signal(g.id, api.SignalResume, nil)
+		if s := g.after(soon, "23 ready"); s.Paused != nil {
+			t.Errorf("paused: %+v", s.Paused)
+		}
 	})
 }
 
 // A request whose deadline passed before the group could apply it fails without a create.
 func TestOverdueRequest(t *testing.T) {
-	w := newFakeWorld()
-	runGroup(t, w, scalable(1, 0, 5), map[time.Duration]act{
-		1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			env.SignalWorkflow(api.SignalIncreaseSize, api.ScaleRequest{Delta: 2, Origin: api.OriginAutoscaler, At: env.Now().Add(-20 * time.Minute)})
-		},
-		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 2})
-		},
-		3 * time.Hour: end(demoRef),
+	withGroup(t, "min: 0, max: 5, count: 0", func(g *group) {
+		g.send(api.SignalIncreaseSize, api.ScaleRequest{Delta: 2, Origin: api.OriginAutoscaler, At: time.Now().Add(-20 * time.Minute)})
+		g.after(soon, "2 failed")
+		g.wantMade(0, 0)
 	})
-	if w.calls["create machine"] != 1 {
-		t.Errorf("creates %v", w.creates)
-	}
 }
 
-// If there is no capacity, the group tries its alternatives.
-func TestAlternatives(t *testing.T) {
-	w := newFakeWorld()
-	w.inject = func(op string, n int) (error, error) {
-		if op == "create machine" && n == 2 {
-			return fault.New(fault.Capacity, op, "out of stock"), nil
+// A group ignores messages for another cluster, and a cancellation does not end it. Only control planes join.
+func TestGroupIgnoresWhatIsNotForIt(t *testing.T) {
+	withGroup(t, "min: 0, max: 5, count: 1", func(g *group) {
+		later := cluster.Ref{Name: "demo", UID: "later"}
+		g.Signal(g.id, api.SignalEnd, api.EndGroup{Cluster: later})
+		g.send(api.SignalDeleteNodes, api.ScaleRequest{Cluster: later, Nodes: []string{g.machines()[0].Name}})
+		g.Must(g.Client.CancelWorkflow(g.T.Context(), g.id, ""))
+		_, err := rig.Update[any](g.Rig, g.id, api.UpdateJoin, temporalact.JoinInput{Ref: g.in.Cluster, Key: "k"})
+		wantError(g.Rig, err, fault.Invalid, "")
+		if s := g.after(soon, "1 ready"); s.Ending {
+			t.Errorf("status: %+v", s)
 		}
-		return nil, nil
-	}
-	in := scalable(1, 0, 5)
-	in.Alternatives = []cluster.Alternative{{Flavor: "flex-8-4"}}
-	runGroup(t, w, in, map[time.Duration]act{
-		1 * time.Hour: more("a", 1),
-		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2})
-		},
-		3 * time.Hour: end(demoRef),
 	})
-	if n := w.calls["create machine"]; n != 3 {
-		t.Errorf("%d creates", n)
-	}
+}
+
+// A new configuration applies to machines that are created afterwards, and the group says which have former settings.
+func TestConfigure(t *testing.T) {
+	withGroup(t, "min: 1, max: 2, count: 2", func(g *group) {
+		former := func(flavor string, want int) {
+			t.Helper()
+			s := g.after(soon, "3 ready")
+			others := slices.DeleteFunc(s.Members, func(m api.GroupMember) bool { return m.CreatedWith == "" })
+			if len(others) != want || !strings.HasPrefix(others[0].CreatedWith, flavor+",") || s.Max != 4 || s.Template == nil {
+				t.Errorf("want %d machines of %s: %+v; facts: %+v", want, flavor, others, s.GroupFacts)
+			}
+		}
+		wrong := g.in
+		wrong.Role = cluster.RoleControlPlane
+		_, err := rig.Update[any](g.Rig, g.id, api.SignalConfigure, api.ConfigureRequest{Input: wrong})
+		wantError(g.Rig, err, fault.Invalid, "role")
+
+		g.World.CopyImage("own")
+		g.ChangeRecord(func(rec *cluster.Record) { rec.Spec.NodeGroups[0].Image = "own" })
+		first := g.in
+		g.configure(func(in *api.GroupInput) { in.Flavor, in.ImageID, in.Max = "flex-8-4", "own", 4 })
+		g.more("a", 1)
+		former("flex-4-2", 2)
+		if m := g.machines()[2]; m.Flavor != "flex-8-4" || m.Image != "own" {
+			t.Errorf("the new machine is a %s of image %s", m.Flavor, m.Image)
+		}
+		g.configure(func(in *api.GroupInput) { in.Flavor, in.ImageID = first.Flavor, first.ImageID })
+		former("flex-8-4", 1)
+	})
+}
+
+// A change of the machine config alone updates the template of an empty group.
+func TestTemplateIsFetchedAgain(t *testing.T) {
+	withGroup(t, "min: 0, max: 5, count: 0", func(g *group) {
+		taints := []cluster.Taint{{Key: "new", Effect: "NoSchedule"}}
+		g.ChangeRecord(func(rec *cluster.Record) { rec.Spec.NodeGroups[0].Taints = taints })
+		g.configure(func(*api.GroupInput) {})
+		if s := g.after(soon, ""); s.Template == nil || !slices.Equal(s.Template.Taints, taints) {
+			t.Errorf("template: %+v", s.Template)
+		}
+	})
+}
+
+// The replacement of a member is ready before the old machine is drained, also at max. The target never changes, and the new member has
+// all names of the old one. Repeated requests add no further machine.
+func TestReplaceMember(t *testing.T) {
+	withGroup(t, "min: 2, max: 2, count: 2", func(g *group) {
+		old := g.status().Members[0]
+		g.Must(g.replace(old.ID))
+		if s := g.after(booting, "1 booting, 2 ready"); s.Target != 2 || len(g.Events(world.Cordoned)) > 0 {
+			t.Errorf("target %d, cordoned %v", s.Target, g.Events(world.Cordoned))
+		}
+		g.Must(g.replace(old.ID))
+		members := g.after(soon, "2 ready").Members
+		if !slices.Equal(g.Events(world.Evicted), []string{old.Name}) || !slices.ContainsFunc(members, func(m api.GroupMember) bool {
+			return m.Instance == old.Instance && slices.Equal(m.Aliases, []string{old.ProviderID}) && !m.Surge
+		}) {
+			t.Errorf("drained %v; one member was to have the names of %s: %+v", g.Events(world.Evicted), old.Name, members)
+		}
+		g.Must(g.replace(old.ID))
+		g.after(soon, "2 ready")
+		g.wantMade(3, 1)
+	})
+}
+
+// If a replacement fails, the member stays and records why. If the autoscaler deletes the member meanwhile, the replacement is removed.
+func TestFailedReplacement(t *testing.T) {
+	withGroup(t, "min: 0, max: 5, count: 1", func(g *group) {
+		heal, id := g.overQuota(), g.machines()[0].ID
+		g.Must(g.replace(id))
+		if m := g.after(soon, "1 ready").Members[0]; !strings.Contains(m.ReplaceFailed, "quota") {
+			t.Errorf("no reason is recorded: %+v", m)
+		}
+		heal()
+		g.Must(g.replace(id))
+		g.after(booting, "1 booting, 1 ready")
+		g.remove(id)
+		g.after(soon, "")
+		g.wantMade(2, 2)
+	})
+}
+
+// In any order of requests, refusals and lost answers, the group ends with a machine for each member within max.
+func TestScalingConverges(t *testing.T) {
+	seed, _ := strconv.ParseUint(os.Getenv("RAPID_SEED"), 10, 64) // make soak sets one
+	withGroup(t, "min: 0, max: 6, count: 1", func(g *group) {
+		dice := rand.New(rand.NewPCG(seed, 0))
+		for round := range 25 {
+			failures := dice.Uint64()
+			g.On("EnsureMachine", func(c rig.Call) (any, error) {
+				kind := []fault.Kind{"", "", "", fault.Quota, fault.Ambiguous, fault.Ambiguous, fault.RateLimited, fault.Unavailable}[failures>>(c.N%20*3)&7]
+				if kind == "" || !c.In.(cloudact.EnsureMachineInput).Create {
+					return c.Run()
+				}
+				if kind == fault.Ambiguous && c.N%2 == 0 {
+					_, _ = c.Run() // its answer is lost
+				}
+				return nil, fault.New(kind, c.Name, "injected")
+			})
+			for range 1 + dice.IntN(8) {
+				id, n := fmt.Sprintf("r%d-%d", round, dice.IntN(4)), 1+dice.IntN(3)
+				[]func(){
+					func() { g.more(id, n) },
+					func() { g.more(id, n) },
+					func() { g.send(api.SignalSetTarget, api.ScaleRequest{RequestID: "t" + id, Target: &n}) },
+					func() { g.send(api.SignalDecreaseTargetSize, api.ScaleRequest{RequestID: "d" + id, Delta: n}) },
+					func() { g.remove(instanceOf(id, 0)) },
+				}[dice.IntN(5)]()
+				time.Sleep(time.Duration(dice.IntN(60)) * time.Second)
+			}
+			g.On("EnsureMachine", nil)
+			g.Signal(g.id, api.SignalResume, nil)
+			g.Await(fmt.Sprintf("round %d converges", round), func() bool {
+				s := g.status()
+				within := slices.DeleteFunc(slices.Clone(s.Members), func(m api.GroupMember) bool { return m.Failure != nil && m.Failure.Reason == fault.BeyondMax })
+				return s.Target == len(s.Members) && len(within) == len(g.machines()) &&
+					!slices.ContainsFunc(within, func(m api.GroupMember) bool { return m.Phase != api.MemberReady })
+			})
+			g.send(api.SignalSetTarget, api.ScaleRequest{Target: new(1)})
+		}
+	}, "--node-interval", "10m")
 }

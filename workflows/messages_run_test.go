@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"context"
 	"encoding/json"
 	"log/slog"
 	"strings"
@@ -228,3 +229,24 @@ func argumentsOf(next *workflow.ContinueAsNewError) (args []any) {
 	}
 	return args
 }
+
+// believeInput lets a workflow take its input as if a parent had started it, which the test environment cannot say.
+func believeInput(env *testsuite.TestWorkflowEnvironment) {
+	env.SetContextPropagators([]workflow.ContextPropagator{withParent{}})
+}
+
+// withParent gives a run a parent before it begins, and propagates nothing.
+type withParent struct{}
+
+func (withParent) ExtractToWorkflow(ctx workflow.Context, _ workflow.HeaderReader) (workflow.Context, error) {
+	if info := workflow.GetInfo(ctx); info.ParentWorkflowExecution == nil {
+		info.ParentWorkflowExecution = &workflow.Execution{ID: "parent"}
+	}
+	return ctx, nil
+}
+
+func (withParent) Extract(ctx context.Context, _ workflow.HeaderReader) (context.Context, error) {
+	return ctx, nil
+}
+func (withParent) Inject(context.Context, workflow.HeaderWriter) error              { return nil }
+func (withParent) InjectFromWorkflow(workflow.Context, workflow.HeaderWriter) error { return nil }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -17,7 +18,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/notify"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/process/codec"
@@ -59,6 +62,34 @@ func (m message) spoiled() map[string]string {
 		bad[m.field] = plus(m.good, map[string]any{m.field: [][]string{{hidden}}})
 	}
 	return bad
+}
+
+var demoRef = cluster.Ref{Name: "demo", UID: "u1"}
+
+func demoSpec() cluster.Cluster {
+	two := 2
+	return cluster.Cluster{
+		APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: "demo"},
+		Spec: cluster.Spec{
+			Cloud: cluster.Cloud{Provider: "fake", Zone: "z1", Credentials: "env:X"}, Talos: cluster.Talos{Version: "v1.13.5"},
+			Kubernetes: cluster.Kubernetes{Version: "v1.36.3"}, ControlPlane: cluster.ControlPlane{Replicas: 3, Flavor: "flex-4-2"},
+			NodeGroups: []cluster.NodeGroup{{Name: "worker", Flavor: "flex-4-2", Min: 1, Max: 5, Count: &two}},
+			OnFailure:  cluster.OnFailureRollback,
+		},
+	}
+}
+
+func groupInput(target int) api.GroupInput {
+	t := wire.DefaultTiming()
+	t.Poll = 10 * time.Millisecond
+	caps := cloud.Capabilities{
+		Idempotency: cloud.TagScan, Settle: 30 * time.Second, AbsenceWindow: time.Minute, CreateTimeout: 2 * time.Minute,
+		PostWindow: 20 * time.Second, Poll: 10 * time.Millisecond, SpreadLimit: 4,
+	}
+	return api.GroupInput{
+		Cluster: demoRef, Group: "worker", Role: cluster.RoleWorker, Cloud: cluster.Cloud{Provider: "fake"}, Flavor: "flex-4-2",
+		Spread: true, Target: target, CloudContext: api.CloudContext{Account: "acct", Capabilities: caps, Timing: t},
+	}
 }
 
 func groupReceiver() receiver {

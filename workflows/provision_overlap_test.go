@@ -1,217 +1,141 @@
-package workflows
+package workflows_test
 
 import (
 	"context"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/fstest"
 	"time"
 
-	"github.com/stretchr/testify/mock"
-	"go.temporal.io/sdk/testsuite"
-
-	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/charts"
+	"github.com/ichor-project/ichor/testsuite/lives/rig"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/lifecycle"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// etcd is bootstrapped on the first control plane that answers. The others may take longer.
-func TestFirstControlPlaneIsBootstrapped(t *testing.T) {
-	w := newFakeWorld()
-	first := func() string {
-		return w.machines[slices.IndexFunc(w.machines, func(m cloud.Machine) bool { return m.Role == cluster.RoleControlPlane })].Public
-	}
-	w.deaf = func(address string) bool { return address != first() && w.objects["etcd"] == "" }
-	env := provisionDemo(t, w, nil)
-	if err := env.GetWorkflowError(); err != nil {
-		t.Fatal(err)
-	}
-	if w.objects["etcd"] != first() || w.calls["bootstrap"] != 1 || len(w.machines) != 5 {
-		t.Errorf("bootstrapped %s, %d times, %d machines", w.objects["etcd"], w.calls["bootstrap"], len(w.machines))
-	}
-}
-
-// Manifests are applied through a control plane before the endpoint reaches it.
-func TestManifestsDoNotWaitForTheEndpoint(t *testing.T) {
-	w := newFakeWorld()
-	w.lags = true
-	spec := demoSpec()
-	spec.Spec.Manifests = []cluster.Manifest{{Name: "ccm", Source: cluster.Source{Ref: "ccm", SHA256: "sum"}}}
-	env := run(t, w, cluster.LifecycleID("demo"), lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: spec}, nil)
-	if err := env.GetWorkflowError(); err != nil || w.objects["applied"] != "ccm" {
-		t.Errorf("applied %q: %v", w.objects["applied"], err)
-	}
-}
-
-// failsOnceAllExist makes a call fail when all machines of demoSpec exist.
-func (w *fakeWorld) failsOnceAllExist(op string) func(string, int) (error, error) {
-	return func(o string, _ int) (error, error) {
-		switch {
-		case o != op:
-			return nil, nil
-		case len(w.machines) < 5:
-			return fault.New(fault.NotYet, op, "wait for the workers"), nil
-		}
-		return fault.New(fault.Invalid, op, "no"), nil
-	}
-}
-
-// If the control plane fails while workers boot, they are deleted, too.
-func TestRollbackWhileWorkersBoot(t *testing.T) {
-	for _, op := range []string{"bootstrap", "ready"} {
-		w := newFakeWorld()
-		w.inject, w.mute = w.failsOnceAllExist(op), true
-		env := provisionDemo(t, w, nil)
-		if err := env.GetWorkflowError(); runbook.KindOf(err) != fault.Invalid {
-			t.Errorf("%s: %v", op, err)
-		}
-		if len(w.machines)+len(w.resources)+len(w.images) != 0 || w.record.Phase != cluster.PhaseDeleted {
-			t.Errorf("%s: phase %s, left: %v %v %v", op, w.record.Phase, w.machines, w.resources, w.images)
-		}
-		for what, n := range w.creates {
-			if n != 1 {
-				t.Errorf("%s: %s was created %d times", op, what, n)
-			}
-		}
-	}
-}
-
-// A second run bootstraps the machine that the first has recorded, after all others have said that they run no
-// etcd.
-func TestRecordedBootstrapMachine(t *testing.T) {
-	w := newFakeWorld()
-	w.inject = func(o string, _ int) (error, error) {
-		if o == "bootstrap" {
-			return fault.New(fault.Invalid, o, "no"), nil
-		}
-		return nil, nil
-	}
-	spec := demoSpec()
-	spec.Spec.OnFailure = cluster.OnFailureKeep
-	run(t, w, cluster.LifecycleID("demo"), lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: spec}, nil)
-	var planes []cloud.Machine
-	for _, m := range w.machines {
-		if m.Role == cluster.RoleControlPlane {
-			planes = append(planes, m)
-		}
-	}
-	for _, chosen := range planes {
-		asked := map[string]bool{}
-		w.change(func() {
-			w.record.Phase, w.record.Ref.UID = cluster.PhaseFailed, "earlier" // the test environment gives every run the same id
-			w.record.BootstrapMachine = chosen.Ref.ID
-			delete(w.objects, "etcd")
-			w.deaf = func(address string) bool {
-				late := address == planes[0].Public && w.calls["probe"]%10 != 0
-				asked[address] = asked[address] || !late
-				return late
-			}
-			w.inject = func(o string, _ int) (error, error) {
-				if o == "bootstrap" && len(asked) < len(planes) {
-					t.Errorf("bootstrapped when only %v had answered", asked)
+// Resources that do not need each other are created at the same time, and none before what it needs. A plan without needs is carried out
+// step by step.
+func TestInfrastructureOverlaps(t *testing.T) {
+	for _, overlaps := range []bool{true, false} {
+		rig.Test(t, func(r *rig.Rig) {
+			edit(r, "ResolveCloud", func(_ rig.Call, out *cloudact.ResolveCloudResult) {
+				for i := 0; i < len(out.Steps) && !overlaps; i++ {
+					out.Steps[i].Needs = nil
 				}
-				return nil, nil
+			})
+			r.On("EnsureResource", late(booting))
+			r.Create(smallCluster)
+			began, atOnce := map[string]time.Time{}, false
+			var last time.Time
+			for _, c := range r.Calls("EnsureResource") {
+				step := c.In.(cloudact.EnsureResourceInput).Step
+				for _, need := range step.Needs {
+					if at, has := began[need]; !has || c.At.Sub(at) < booting {
+						t.Errorf("%s began before %s existed", step.Key, need)
+					}
+				}
+				began[step.Key], atOnce, last = c.At, atOnce || c.WorkflowID == rig.Lock && c.At.Sub(last) < booting, c.At
+			}
+			if atOnce != overlaps {
+				t.Errorf("with needs: %t; the creates began at %v", overlaps, began)
 			}
 		})
-		env := run(t, w, cluster.LifecycleID("demo"), lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: spec}, nil)
-		if err := env.GetWorkflowError(); err != nil {
-			t.Fatal(err)
-		}
-		if w.objects["etcd"] != chosen.Public {
-			t.Errorf("bootstrapped %s, recorded was %s", w.objects["etcd"], chosen.Public)
-		}
 	}
 }
 
-// A worker that the cloud cannot start is replaced. If its replacement fails, too, the run ends.
-func TestFirstWorkerThatFails(t *testing.T) {
-	for _, all := range []bool{false, true} {
-		w := newFakeWorld()
-		first := ""
-		w.broken = func(m cloud.Machine) bool {
-			if first == "" && m.Role == cluster.RoleWorker {
-				first = m.Ref.ID
+// When a create is refused, others that are under way end and are undone, and no further one begins.
+func TestInfrastructureFails(t *testing.T) {
+	rig.Test(t, func(r *rig.Rig) {
+		r.On("EnsureResource", func(c rig.Call) (any, error) {
+			if label(c) == "create network" {
+				return nil, fault.New(fault.Invalid, c.Name, "refused")
 			}
-			return m.Ref.ID == first || all && m.Role == cluster.RoleWorker
+			return late(booting)(c)
+		})
+		wantError(r, r.Wait(r.Provision(smallCluster), nil), fault.Invalid, "refused")
+		time.Sleep(soon)
+		var begun []string
+		for _, c := range r.Calls("EnsureResource") {
+			begun = append(begun, label(c))
 		}
-		w.inject = func(op string, _ int) (error, error) {
-			if all && op == "bootstrap" { // a cluster that serves is not rolled back
-				return fault.New(fault.NotYet, op, "wait for the workers"), nil
-			}
-			return nil, nil
+		if slices.Sort(begun); !slices.Equal(begun, []string{"create load-balancer", "create network"}) {
+			t.Errorf("it has begun to %v", begun)
 		}
-		env := provisionDemo(t, w, nil)
-		if err := env.GetWorkflowError(); (err != nil) != all {
-			t.Errorf("all workers fail %t: %v", all, err)
-		}
-		if want := map[bool]int{false: 5, true: 0}[all]; len(w.machines) != want {
-			t.Errorf("all workers fail %t: %d machines are left", all, len(w.machines))
-		}
-		if !all && w.calls["create machine"] != 6 {
-			t.Errorf("%d creates", w.calls["create machine"])
-		}
-	}
-}
-
-// apiFrom makes WatchGroup see machines that run, and their nodes as soon as the Kubernetes API answers.
-func apiFrom(w *fakeWorld, answers *bool) {
-	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
-		env.OnActivity("WatchGroup", mock.Anything, mock.Anything).After(30 * time.Second).Return(
-			func(_ context.Context, in watch.WatchGroupInput) (watch.WatchGroupResult, error) {
-				w.mu.Lock()
-				defer w.mu.Unlock()
-				out := watch.WatchGroupResult{Members: slices.Clone(in.Known), Answered: *answers}
-				if !*answers {
-					out.Unseen = "no answer"
-				}
-				for i := range out.Members {
-					out.Members[i].NodeReady = *answers
-				}
-				return out, nil
-			})
-	}
-}
-
-// Machines that boot long before the Kubernetes API exists are neither failed nor replaced, nor are those that
-// are asked for meanwhile.
-func TestGroupWaitsForTheFirstAPI(t *testing.T) {
-	w := newFakeWorld()
-	answers := false
-	apiFrom(w, &answers)
-	in := scalable(2, 0, 5)
-	in.BeforeAPI = true
-	runGroup(t, w, in, map[time.Duration]act{
-		10 * time.Minute: more("a", 1),
-		55 * time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberBooting: 3})
-			w.change(func() { answers = true })
-		},
-		57 * time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 3})
-		},
-		time.Hour: end(demoRef),
+		wantNothingLeft(r)
 	})
-	if w.calls["create machine"] != 3 || w.calls["probe"] != 0 || len(w.machines) != 0 {
-		t.Errorf("%d creates, %d calls of machine APIs, left %v", w.calls["create machine"], w.calls["probe"], w.machines)
-	}
 }
 
-// Without a Kubernetes API the first machines fail in the end, so that nothing watches them for ever.
-func TestFirstAPINeverAnswers(t *testing.T) {
-	w := newFakeWorld()
-	apiFrom(w, new(bool))
-	in := groupInput(2)
-	in.BeforeAPI = true
-	runGroup(t, w, in, map[time.Duration]act{
-		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberBooting: 2})
-		},
-		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			expect(t, env, map[api.MemberPhase]int{api.MemberFailed: 2})
-		},
-		3 * time.Hour: end(demoRef),
+// The Image Factory builds an image that the cloud lacks before the cloud downloads it.
+func TestImagesAreBuiltBeforeTheyAreImported(t *testing.T) {
+	rig.Test(t, func(r *rig.Rig) {
+		r.Create(smallCluster)
+		first := r.Calls("EnsureImage")[0]
+		var in api.ImageInput
+		r.Must(r.Options.DataConverter.FromPayloads(history(r, first.WorkflowID, "")[0].GetWorkflowExecutionStartedEventAttributes().GetInput(), &in))
+		r.Must(r.Wait(r.StartChild("parent", first.WorkflowID, api.TypeHoldImage, in), nil))
+		var got []string
+		for _, c := range r.Calls("EnsureImage", "BuildImage") {
+			got = append(got, label(c))
+		}
+		if want := "EnsureImage, BuildImage, create image, EnsureImage, create image"; strings.Join(got, ", ") != want {
+			t.Errorf("%v, want %s", got, want)
+		}
+	})
+}
+
+// etcd is bootstrapped on the first control plane that answers, and manifests are applied through it before the endpoint reaches it.
+func TestFirstControlPlaneIsEnough(t *testing.T) {
+	rig.Test(t, func(r *rig.Rig) {
+		var bootstrapped, applied atomic.Bool
+		r.World.Intercept(func(_ context.Context, c world.Call) error {
+			switch {
+			case c.Method == "Bootstrap":
+				bootstrapped.Store(true)
+			case c.System == world.ToTalos && !bootstrapped.Load() && c.Target != r.World.Machines()[0].Name:
+				return fault.New(fault.Unavailable, c.Method, "no answer")
+			case c.Method == "Apply" && c.Done:
+				applied.Store(true)
+			}
+			return nil
+		})
+		r.World.SetCheckTime(5 * time.Minute)
+		run := r.Provision(rig.Spec(3, "", "manifests: [{name: a, inline: '{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: default}}'}]"))
+		if time.Sleep(soon); !applied.Load() || !r.Runs(rig.Lock) {
+			t.Errorf("applied: %t; %+v", applied.Load(), r.Progress())
+		}
+		r.Must(r.Wait(run, nil))
+		if all := r.World.Machines(); r.Record().BootstrapMachine != all[0].ID || len(r.Calls("BootstrapEtcd")) != 1 || len(r.Events(world.Created)) != 3 {
+			t.Errorf("bootstrapped %s of %v", r.Record().BootstrapMachine, r.Events(world.Created))
+		}
+	})
+}
+
+// No node becomes ready without its network plugin. Why that is missing is shown while the run waits, and is part of its error.
+func TestCreationSaysWhyItsNetworkPluginIsMissing(t *testing.T) {
+	const why = `no matches for kind "ServiceMonitor"`
+	rig.Test(t, func(r *rig.Rig) {
+		r.Files = fstest.MapFS{"cni.tgz": {Data: charts.New("cni", "1.0.0", map[string]string{
+			"templates/a.yaml": "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}",
+		}).Archive}}
+		r.On("InstallAddons", func(rig.Call) (any, error) {
+			return addons.InstallAddonsResult{Problems: []wire.AddonProblem{wire.FailedAddon("cni", why)}}, nil
+		})
+		run := r.Provision(rig.Spec(1, "", "addons: [{name: cni, namespace: cni, chart: {file: cni.tgz}}]"))
+		time.Sleep(45 * time.Second)
+		r.World.BreakKubelet(r.World.Machines()[0].Name)
+		time.Sleep(soon)
+		if p := r.Progress(); p.Failure != nil || !strings.Contains(strings.Join(p.Notes, "\n"), "addon cni: "+why) {
+			t.Errorf("the progress has the notes %q and the failure %v", p.Notes, p.Failure)
+		}
+		if err := r.Wait(run, nil); !strings.Contains(runbook.MessageOf(err), "addon cni: "+why) {
+			t.Errorf("the creation ends with: %v", err)
+		}
 	})
 }

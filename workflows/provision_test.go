@@ -1,408 +1,326 @@
-package workflows
+package workflows_test
 
 import (
-	"context"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/mock"
-	"go.temporal.io/sdk/activity"
-	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/converter"
-	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/temporal"
-	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/worker"
-	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities/attempt"
-	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/rig"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/lifecycle"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-func demoSpec() cluster.Cluster {
-	two := 2
-	return cluster.Cluster{
-		APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: "demo"},
-		Spec: cluster.Spec{
-			Cloud: cluster.Cloud{Provider: "fake", Zone: "z1", Credentials: "env:X"}, Talos: cluster.Talos{Version: "v1.13.5"},
-			Kubernetes: cluster.Kubernetes{Version: "v1.36.3"}, ControlPlane: cluster.ControlPlane{Replicas: 3, Flavor: "flex-4-2"},
-			NodeGroups: []cluster.NodeGroup{{Name: "worker", Flavor: "flex-4-2", Min: 1, Max: 5, Count: &two}},
-			OnFailure:  cluster.OnFailureRollback,
-		},
-	}
-}
+var (
+	smallCluster = rig.Spec(1, "min: 1, max: 5, count: 1")
+	keptCluster  = rig.Spec(1, "min: 1, max: 5, count: 1", "onFailure: keep")
+)
 
-// newEnv is a test environment for the workflow with this id. It registers what a worker registers.
-func newEnv(t *testing.T, w *fakeWorld, id string, register ...func(*testsuite.TestWorkflowEnvironment)) *testsuite.TestWorkflowEnvironment {
-	t.Helper()
-	var s testsuite.WorkflowTestSuite
-	env := s.NewTestWorkflowEnvironment()
-	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
-	env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue})
-	env.SetTestTimeout(time.Minute)
-	env.SetDetachedChildWait(false) // groups outlive the workflow that starts them
-	Register(env, w.activities())
-	registerBackups(env)
-	for _, r := range register { // before the first mock
-		r(env)
-	}
-	believeInput(env)
-	// WatchNodes is repeated until a node changes, and the skipped time would wait for that.
-	env.OnActivity("WatchNodes", mock.Anything, mock.Anything).After(time.Hour).Return(
-		func(_ context.Context, in watch.WatchNodesInput) (watch.NodesSeen, error) {
-			if w.refuses {
-				return watch.NodesSeen{}, attempt.ApplicationError(fault.New(fault.Unauthorized, "list nodes", "the token has expired"))
-			}
-			return w.watchNodes(in), nil
-		}).Maybe()
-	env.OnWorkflow(api.TypeRepairNodes, mock.Anything, mock.Anything, mock.Anything).Return(
-		func(workflow.Context, converter.RawValue, converter.RawValue) (api.RepairNodesResult, error) {
-			w.change(func() { w.calls["repair nodes"]++ })
-			return api.RepairNodesResult{}, nil
-		}).Maybe()
-	env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, mock.Anything, mock.Anything).
-		Return(&temporal.UnknownExternalWorkflowExecutionError{}).Maybe() // no other workflow runs here
-	return env
-}
-
-// registerBackups lets every backup succeed.
-func registerBackups(r worker.ActivityRegistry) {
-	r.RegisterActivityWithOptions(anyBackup, activity.RegisterOptions{Name: "TakeBackup", DisableAlreadyRegisteredCheck: true})
-	r.RegisterActivityWithOptions(soundBackup, activity.RegisterOptions{Name: "CheckBackup", DisableAlreadyRegisteredCheck: true})
-}
-
-// believeInput lets a workflow take its input as if a parent had started it, which the test environment cannot say.
-func believeInput(env *testsuite.TestWorkflowEnvironment) {
-	env.SetContextPropagators([]workflow.ContextPropagator{withParent{}})
-}
-
-// withParent gives a run a parent before it begins, and propagates nothing.
-type withParent struct{}
-
-func (withParent) ExtractToWorkflow(ctx workflow.Context, _ workflow.HeaderReader) (workflow.Context, error) {
-	if info := workflow.GetInfo(ctx); info.ParentWorkflowExecution == nil {
-		info.ParentWorkflowExecution = &workflow.Execution{ID: "parent"}
-	}
-	return ctx, nil
-}
-
-func (withParent) Extract(ctx context.Context, _ workflow.HeaderReader) (context.Context, error) {
-	return ctx, nil
-}
-func (withParent) Inject(context.Context, workflow.HeaderWriter) error              { return nil }
-func (withParent) InjectFromWorkflow(workflow.Context, workflow.HeaderWriter) error { return nil }
-
-// run executes one workflow in the test environment under its proper id.
-func run(t *testing.T, w *fakeWorld, id string, fn any, in any, during func(*testsuite.TestWorkflowEnvironment)) *testsuite.TestWorkflowEnvironment {
-	t.Helper()
-	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
-		env := newEnv(t, w, id)
-		if during != nil {
-			during(env)
+// label names a call by its activity and its kind of workflow, and a create also by what it creates.
+func label(c rig.Call) string {
+	switch in := c.In.(type) {
+	case cloudact.EnsureResourceInput:
+		if in.Create {
+			return strings.TrimSpace("create " + in.Step.Kind + " " + in.Owner.Group)
 		}
-		env.ExecuteWorkflow(fn, in)
-		return env
-	})
-	if !env.IsWorkflowCompleted() {
-		t.Fatal("the workflow did not end")
+	case cloudact.EnsureMachineInput:
+		if in.Create {
+			return "create machine " + in.Machine.Owner.Group
+		}
+	case cloudact.EnsureImageInput:
+		if in.Create {
+			return "create image"
+		}
 	}
-	return env
+	if strings.Contains(c.WorkflowID, "/group/") {
+		return c.Name + " of a group"
+	}
+	return c.Name
 }
 
-func provisionDemo(t *testing.T, w *fakeWorld, during func(*testsuite.TestWorkflowEnvironment)) *testsuite.TestWorkflowEnvironment {
-	t.Helper()
-	return run(t, w, cluster.LifecycleID("demo"), lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: demoSpec()}, during)
+// nothing is an activity that succeeds without an effect.
+func nothing(rig.Call) (any, error) { return nil, nil }
+
+// wantCluster wants a phase in the record, and so many machines.
+func wantCluster(r *rig.Rig, phase cluster.Phase, machines int) {
+	r.T.Helper()
+	if got := r.Record().Phase; got != phase || len(r.World.Machines()) != machines {
+		r.T.Errorf("the cluster is %s with %d machines, want %s with %d", got, len(r.World.Machines()), phase, machines)
+	}
 }
 
+// wantNothingLeft wants that no resource, schedule or group of the cluster remains.
+func wantNothingLeft(r *rig.Rig) {
+	r.T.Helper()
+	wantCluster(r, cluster.PhaseDeleted, 0)
+	r.Await("the groups have ended", func() bool { return !r.Runs(rig.Planes) && !r.Runs(rig.Workers) })
+	if left := r.World.Resources(); len(left) > 0 || isScheduled(r, cluster.SweepID("demo")) {
+		r.T.Errorf("left: %v; sweeps: %t", left, isScheduled(r, cluster.SweepID("demo")))
+	}
+}
+
+func isScheduled(r *rig.Rig, id string) bool {
+	_, err := r.Client.ScheduleClient().GetHandle(r.T.Context(), id).Describe(r.T.Context())
+	return err == nil
+}
+
+// The first create of every resource has no answer, with or without an effect. In the end each exists once, and another run changes nothing.
 func TestProvisionCreatesEverythingOnce(t *testing.T) {
-	w := newFakeWorld()
-	env := provisionDemo(t, w, nil)
-	if err := env.GetWorkflowError(); err != nil {
-		t.Fatal(err)
-	}
-	var out api.ProvisionResult
-	if err := env.GetWorkflowResult(&out); err != nil {
-		t.Fatal(err)
-	}
-	if out.Nodes != 5 || out.Endpoint != "https://192.0.2.1:6443" {
-		t.Errorf("result: %+v", out)
-	}
-	if len(w.machines) != 5 || w.calls["bootstrap"] != 1 {
-		t.Errorf("%d machines, %d bootstraps", len(w.machines), w.calls["bootstrap"])
-	}
-	for what, n := range w.creates {
-		if n != 1 {
-			t.Errorf("%s was created %d times", what, n)
-		}
-	}
-	if w.record.Phase != cluster.PhaseReady || len(w.record.ControlPlanes) != 3 || w.record.BootstrapMachine == "" {
-		t.Errorf("record: %+v", w.record)
-	}
-}
-
-func TestWrongIDDoesNothing(t *testing.T) {
-	w := newFakeWorld()
-	env := run(t, w, "something-else", lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: demoSpec()}, nil)
-	err := env.GetWorkflowError()
-	if runbook.KindOf(err) != fault.Invalid || !strings.Contains(err.Error(), "--workflow-id cluster/demo/lifecycle --fail-existing") {
-		t.Errorf("error: %v", err)
-	}
-	if !strings.Contains(err.Error(), "run run-7 (ProvisionCluster) holds that lock") {
-		t.Errorf("the error does not name the holder: %v", err)
-	}
-	if len(w.calls) != 0 || w.rev != 0 {
-		t.Errorf("something was done: %v", w.calls)
-	}
-}
-
-// The first create of every resource has no answer, with or without an effect. In the end each resource
-// exists once.
-func TestLostAnswersOfCreates(t *testing.T) {
-	for _, done := range []bool{true, false} {
-		w := newFakeWorld()
-		lost := fault.New(fault.Ambiguous, "create", "no answer")
-		w.inject = func(op string, n int) (before, after error) {
-			if !strings.HasPrefix(op, "create") || n != 1 {
-				return nil, nil
-			}
-			if done {
-				return nil, lost
-			}
-			return lost, nil
-		}
-		env := provisionDemo(t, w, nil)
-		if err := env.GetWorkflowError(); err != nil {
-			t.Fatal(err)
-		}
-		if len(w.machines) != 5 || len(w.images) != 1 {
-			t.Errorf("done %v: %d machines, %d images", done, len(w.machines), len(w.images))
-		}
-		for what, n := range w.creates {
-			if n != 1 {
-				t.Errorf("done %v: %s was created %d times", done, what, n)
-			}
-		}
-	}
-}
-
-// If the spec says rollback, no resource remains after a failure in any phase, and the result is the first
-// error.
-func TestRollbackLeavesNothing(t *testing.T) {
-	for _, op := range []string{"create image", "create network", "create lb", "create machine", "create placement", "sync members", "probe", "bootstrap"} {
-		t.Run(strings.ReplaceAll(op, " ", "-"), func(t *testing.T) {
-			w := newFakeWorld()
-			w.mute = true
-			w.inject = func(o string, n int) (error, error) {
-				if o == "ready" { // a cluster that serves is not rolled back
-					return fault.New(fault.NotYet, o, "never"), nil
+	var all []string
+	for _, lost := range []string{"nothing", "answers", "requests"} {
+		rig.Test(t, func(r *rig.Rig) {
+			var sent sync.Map
+			r.On("", func(c rig.Call) (any, error) {
+				if _, again := sent.LoadOrStore(label(c), true); again || lost == "nothing" || !strings.HasPrefix(label(c), "create ") {
+					return c.Run()
 				}
-				if o == op && (op != "create machine" || n == 2) {
-					return fault.New(fault.Quota, op, "limit reached"), nil
+				if lost == "answers" {
+					_, _ = c.Run()
 				}
-				return nil, nil
+				return nil, fault.New(fault.Ambiguous, c.Name, "no answer")
+			})
+			var out api.ProvisionResult
+			r.Must(r.Wait(r.Provision(smallCluster), &out))
+			if rec := r.Record(); out.Nodes != 2 || out.Endpoint != rec.Endpoint || len(rec.ControlPlanes) != 1 || rec.BootstrapMachine == "" {
+				t.Errorf("result: %+v; record: %+v", out, rec)
 			}
-			env := provisionDemo(t, w, nil)
-			err := env.GetWorkflowError()
-			if runbook.KindOf(err) != fault.Quota || !strings.Contains(err.Error(), "limit reached") {
-				t.Errorf("error: %v", err)
+			r.Must(r.Wait(r.Provision(smallCluster), &out))
+			wantError(r, r.Wait(r.Provision(keptCluster), nil), fault.Conflict, "")
+			wantCluster(r, cluster.PhaseReady, 2)
+			got := slices.Sorted(slices.Values(r.World.Resources()))
+			if all == nil {
+				all = slices.Compact(slices.Clone(got))
 			}
-			if len(w.machines)+len(w.resources)+len(w.images) != 0 {
-				t.Errorf("left: %v %v %v", w.machines, w.resources, w.images)
-			}
-			if w.record.Phase != cluster.PhaseDeleted {
-				t.Errorf("record phase %s", w.record.Phase)
+			if !out.Unchanged || !slices.Equal(got, all) || len(r.Events(world.Created)) != 2 || len(r.Calls("BootstrapEtcd")) != 1 {
+				t.Errorf("%s lost: %+v; created %v and %v, want %v", lost, out, r.Events(world.Created), got, all)
 			}
 		})
 	}
 }
 
+func TestWrongIDDoesNothing(t *testing.T) {
+	rig.Test(t, func(r *rig.Rig) {
+		holder := r.Provision(smallCluster)
+		err := r.Wait(r.Start("something-else", api.TypeProvisionCluster, api.ProvisionInput{Cluster: r.Publish(smallCluster)}), nil)
+		wantError(r, err, fault.Invalid, "--workflow-id cluster/demo/lifecycle --fail-existing")
+		wantError(r, err, fault.Invalid, "run "+holder.GetRunID()+" (ProvisionCluster) holds that lock")
+		for _, c := range r.Calls() {
+			if c.WorkflowID == "something-else" && c.Name != "FindHolder" {
+				t.Errorf("it has called %s", c.Name)
+			}
+		}
+	})
+}
+
+// If the spec says rollback, no resource remains after a failure in any phase, and the result is the first error.
+func TestRollbackLeavesNothing(t *testing.T) {
+	for _, at := range []string{
+		"create image", "create network", "create load-balancer", "create server-group cp", "create machine cp", "create machine worker",
+		"SyncEndpoint", "WaitMachineAPI", "BootstrapEtcd", "WaitKubernetesAPI",
+	} {
+		t.Run(at, func(t *testing.T) {
+			rig.Test(t, func(r *rig.Rig) {
+				r.On("BootstrapEtcd", nothing) // a cluster that serves is not rolled back
+				r.On("", func(c rig.Call) (any, error) {
+					if label(c) == at {
+						return nil, fault.New(fault.Quota, at, "limit reached")
+					}
+					return c.Run()
+				})
+				wantError(r, r.Wait(r.Provision(smallCluster), nil), fault.Quota, "limit reached")
+				if wantNothingLeft(r); len(r.Progress().Remaining) > 0 {
+					t.Errorf("remaining: %v", r.Progress().Remaining)
+				}
+			})
+		})
+	}
+	t.Run("the cloud starts no worker node", func(t *testing.T) {
+		rig.Test(t, func(r *rig.Rig) {
+			r.On("BootstrapEtcd", nothing)
+			r.World.RefuseLate(world.Refusals{Of: "-worker-", Count: 99, Why: cloud.Refusal{Kind: fault.Internal, Message: "the launch broke off"}})
+			wantError(r, r.Wait(r.Provision(smallCluster), nil), fault.Internal, "the launch broke off")
+			wantNothingLeft(r)
+		})
+	})
+}
+
+// points are the steps that a creation runs, and its first calls with each label.
+type points struct {
+	mu     sync.Mutex
+	passed []string
+	// distinct has one for each call that has passed new ones.
+	distinct []string
+}
+
+// provision cancels a creation at a point.
+func (p *points) provision(r *rig.Rig, at string) error {
+	r.On("", func(c rig.Call) (any, error) {
+		if c.Name == "MonitorGroups" || !r.Runs(rig.Lock) {
+			return c.Run()
+		}
+		now := []string{label(c)}
+		for _, step := range r.Progress().Steps {
+			if step.State == api.StepDoing {
+				now = append(now, step.Name)
+			}
+		}
+		p.mu.Lock()
+		if now = slices.DeleteFunc(now, func(point string) bool { return slices.Contains(p.passed, point) }); len(now) > 0 {
+			p.passed, p.distinct = append(p.passed, now...), append(p.distinct, now[0])
+		}
+		p.mu.Unlock()
+		if slices.Contains(now, at) {
+			_ = r.Client.CancelWorkflow(r.T.Context(), rig.Lock, "") // the result of the run tells
+			c.Sleep(time.Millisecond)
+		}
+		return c.Run()
+	})
+	defer r.On("", nil)
+	return r.Wait(r.Provision(smallCluster), nil)
+}
+
+// TestCancelAtEachStep cancels a creation in each of its steps, at each create, and at the first call of each other activity. Before the
+// bootstrap nothing is left. Once the API has served, all stays.
+func TestCancelAtEachStep(t *testing.T) {
+	var whole points
+	rig.Test(t, func(r *rig.Rig) {
+		r.Must(whole.provision(r, ""))
+		for _, step := range r.Progress().Steps {
+			if !slices.Contains(whole.passed, step.Name) {
+				t.Errorf("the step %q was never seen running", step.Name)
+			}
+		}
+	})
+	for _, at := range slices.DeleteFunc(whole.distinct, func(point string) bool { return point == "PublishNotices" }) { // it is ready by then
+		t.Run(at, func(t *testing.T) {
+			rig.Test(t, func(r *rig.Rig) {
+				var p points
+				if err := p.provision(r, at); !temporal.IsCanceledError(err) {
+					t.Errorf("the run ended with %v after %q", err, p.passed)
+				}
+				// A bootstrap that is under way may take effect after the run has asked the API.
+				if served := len(r.Calls("WaitGates")) > 0; served || len(r.Calls("BootstrapEtcd")) > 0 && r.Record().Phase != cluster.PhaseDeleted {
+					wantCluster(r, cluster.PhaseFailed, 2)
+				} else {
+					wantNothingLeft(r)
+				}
+			})
+		})
+	}
+}
+
+// A failed creation that keeps its resources names them, and takes no failed list for an empty one.
 func TestKeepNamesWhatRemains(t *testing.T) {
-	w := newFakeWorld()
-	w.inject = w.failsOnceAllExist("bootstrap")
-	spec := demoSpec()
-	spec.Spec.OnFailure = cluster.OnFailureKeep
-	env := run(t, w, cluster.LifecycleID("demo"), lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: spec}, nil)
-	if err := env.GetWorkflowError(); runbook.KindOf(err) != fault.Invalid {
-		t.Errorf("error: %v", err)
-	}
-	if r := runbook.RemedyOf(env.GetWorkflowError()); r.Subcommand() != "apply" {
-		t.Errorf("the first remedy for kept resources is %q", r)
-	}
-	if len(w.machines) != 5 || w.record.Phase != cluster.PhaseFailed {
-		t.Errorf("%d machines, phase %s", len(w.machines), w.record.Phase)
-	}
-	v, err := env.QueryWorkflow(api.QueryProgress)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var p api.Progress
-	if err := v.Get(&p); err != nil {
-		t.Fatal(err)
-	}
-	// Five machines, three resources, two placement groups, one image.
-	if len(p.Remaining) != 11 {
-		t.Errorf("remaining: %v", p.Remaining)
-	}
+	rig.Test(t, func(r *rig.Rig) {
+		r.On("BootstrapEtcd", rig.Fails(fault.Invalid, "no disk"))
+		fails := func(text string) {
+			t.Helper()
+			err := r.Wait(r.Provision(keptCluster), nil)
+			if wantError(r, err, fault.Invalid, text); runbook.RemedyOf(err).Subcommand() != "apply" {
+				t.Errorf("the first remedy is %q", runbook.RemedyOf(err))
+			}
+			wantCluster(r, cluster.PhaseFailed, 2)
+		}
+		fails("no disk")
+		if named := r.Progress().Remaining; len(named) != 2+len(r.World.Resources()) {
+			t.Errorf("it names %v; the cloud has two machines and %v", named, r.World.Resources())
+		}
+		r.On("ListOwned", rig.Fails(fault.Invalid, "not in this region"))
+		fails("not known which resources remain")
+	})
 }
 
-func TestKeepTakesNoFailedListForAnEmptyOne(t *testing.T) {
-	w := newFakeWorld()
-	fails, failed := w.failsOnceAllExist("bootstrap"), false
-	w.inject = func(op string, n int) (error, error) {
-		if op == "list resources" && failed {
-			return fault.New(fault.Invalid, op, "no"), nil
-		}
-		before, after := fails(op, n)
-		failed = failed || fault.Is(before, fault.Invalid)
-		return before, after
-	}
-	spec := demoSpec()
-	spec.Spec.OnFailure = cluster.OnFailureKeep
-	err := run(t, w, cluster.LifecycleID("demo"), lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: spec}, nil).GetWorkflowError()
-	if len(w.machines) != 5 || runbook.RemedyOf(err).Subcommand() != "apply" || !strings.Contains(err.Error(), "not known which resources remain") {
-		t.Errorf("%d machines: %v", len(w.machines), err)
-	}
-}
-
-func TestCancelRollsBack(t *testing.T) {
-	w := newFakeWorld()
-	w.mute = true
-	var cancel func()
-	w.inject = func(o string, n int) (error, error) {
-		if o != "ready" {
-			return nil, nil
-		}
-		if n == 1 {
-			cancel()
-		}
-		return fault.New(fault.NotYet, "ready", "never"), nil
-	}
-	env := provisionDemo(t, w, func(env *testsuite.TestWorkflowEnvironment) { cancel = env.CancelWorkflow })
-	err := env.GetWorkflowError()
-	if err == nil || !strings.Contains(err.Error(), "canceled") {
-		t.Errorf("error: %v", err)
-	}
-	if len(w.machines)+len(w.resources)+len(w.images) != 0 {
-		t.Errorf("left: %v %v %v", w.machines, w.resources, w.images)
-	}
-}
-
-// A second run continues with the resources that a failed one has kept. If the workflows of its groups do
-// not run, their machines are adopted and not created again.
+// A second run continues with what a failed one has kept, and adopts the machines of groups that do not run. It bootstraps the machine
+// that the first has recorded, after all others have said that they run no etcd.
 func TestProvisionContinuesAfterKeep(t *testing.T) {
-	w := newFakeWorld()
-	fails := true
-	w.inject = func(o string, _ int) (error, error) {
-		if o == "bootstrap" && fails {
-			return fault.New(fault.Invalid, "bootstrap", "no"), nil
-		}
-		return nil, nil
-	}
-	spec := demoSpec()
-	spec.Spec.OnFailure = cluster.OnFailureKeep
-	run(t, w, cluster.LifecycleID("demo"), lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: spec}, nil)
-	// The test environment gives every run the same id.
-	w.change(func() { fails, w.record.Ref.UID = false, "earlier" })
-	env := run(t, w, cluster.LifecycleID("demo"), lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: spec}, nil)
-	if err := env.GetWorkflowError(); err != nil {
-		t.Fatal(err)
-	}
-	if len(w.machines) != 5 || w.record.Phase != cluster.PhaseReady {
-		t.Errorf("%d machines, phase %s", len(w.machines), w.record.Phase)
-	}
-	for what, n := range w.creates {
-		if n != 1 {
-			t.Errorf("%s was created %d times", what, n)
-		}
-	}
-}
-
-// A second run of an incomplete cluster that cannot open the account must not assume that the account is
-// empty.
-func TestResumedRunKeepsTheRecordWithoutAnAccount(t *testing.T) {
-	w := newFakeWorld()
-	provisionDemo(t, w, nil)
-	w.change(func() {
-		w.record.Phase, w.record.Ref.UID = cluster.PhaseCreating, "earlier" // as after a termination
-		w.inject = func(op string, _ int) (error, error) {
-			if op == "flavors" {
-				return fault.New(fault.Invalid, op, "flavor withdrawn"), nil
+	for chosen := range 3 {
+		rig.Test(t, func(r *rig.Rig) {
+			file := rig.Spec(3, "", "onFailure: keep")
+			r.On("BootstrapEtcd", rig.Fails(fault.Invalid, "no disk"))
+			wantError(r, r.Wait(r.Provision(file), nil), fault.Invalid, "no disk")
+			terminate(r, rig.Planes)
+			planes, resources := r.World.Machines(), r.World.Resources()
+			r.ChangeRecord(func(rec *cluster.Record) { rec.BootstrapMachine = planes[chosen].ID })
+			r.On("BootstrapEtcd", nil)
+			r.On("WaitMachineAPI", func(c rig.Call) (any, error) { return late(time.Duration(c.N) * booting)(c) })
+			r.Create(file)
+			wantCluster(r, cluster.PhaseReady, 3)
+			second := rig.Inputs[etcdact.BootstrapEtcdInput](r, "BootstrapEtcd")[1]
+			if second.Node.MachineID != planes[chosen].ID || len(second.Peers) != 2 || !slices.Equal(r.World.Resources(), resources) {
+				t.Errorf("it has bootstrapped %+v, want %s; resources %v, before %v", second, planes[chosen].Name, r.World.Resources(), resources)
 			}
-			return nil, nil
-		}
-	})
-	env := provisionDemo(t, w, nil)
-	if err := env.GetWorkflowError(); err == nil || !strings.Contains(err.Error(), "flavor withdrawn") {
-		t.Errorf("error: %v", err)
-	}
-	if w.record.Phase == cluster.PhaseDeleted || len(w.machines) != 5 {
-		t.Errorf("phase %s, %d machines", w.record.Phase, len(w.machines))
+		})
 	}
 }
 
-// If the groups of a ready cluster cannot be started again, the cluster is not rolled back.
-func TestFailedRestartOfGroupsDeletesNothing(t *testing.T) {
-	w := newFakeWorld()
-	provisionDemo(t, w, nil)
-	w.change(func() {
-		w.inject = func(op string, _ int) (error, error) {
-			if op == "flavors" {
-				return fault.New(fault.Invalid, op, "flavor withdrawn"), nil
+// A second run cannot know what the cluster has done since the first, so its failure deletes nothing.
+func TestSecondRunDeletesNothing(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after cluster.Phase
+		fails, remedy string
+	}{
+		"it cannot open the account":                 {cluster.PhaseCreating, cluster.PhaseFailed, "ResolveCloud", "apply"},
+		"a later step fails":                         {cluster.PhaseCreating, cluster.PhaseFailed, "SyncEndpoint", "apply"},
+		"the groups of a ready cluster do not start": {cluster.PhaseReady, cluster.PhaseReady, "ResolveCloud", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			rig.Test(t, func(r *rig.Rig) {
+				r.Create(smallCluster)
+				terminate(r, rig.Planes, rig.Workers)
+				r.ChangeRecord(func(rec *cluster.Record) { rec.Phase = c.before })
+				blockKubernetes(r, fault.Unavailable)
+				r.On(c.fails, rig.Fails(fault.Invalid, "withdrawn"))
+				err := r.Wait(r.Provision(smallCluster), nil)
+				if wantError(r, err, fault.Invalid, "withdrawn"); runbook.RemedyOf(err).Subcommand() != c.remedy {
+					t.Errorf("the remedy is %q", runbook.RemedyOf(err))
+				}
+				wantCluster(r, c.after, 2)
+			})
+		})
+	}
+}
+
+// The record may say ready although the run does not know it: the answer was lost, or a cancellation came first.
+func TestFailedCreationAsksTheRecord(t *testing.T) {
+	for _, file := range []string{smallCluster, keptCluster} {
+		rig.Test(t, func(r *rig.Rig) {
+			r.On("BootstrapEtcd", func(c rig.Call) (any, error) {
+				r.ChangeRecord(func(rec *cluster.Record) { rec.Phase = cluster.PhaseReady })
+				return nil, fault.New(fault.Invalid, c.Name, "refused")
+			})
+			err := r.Wait(r.Provision(file), nil)
+			if wantError(r, err, fault.Invalid, "the cluster is ready, so nothing was deleted"); runbook.RemedyOf(err) != "" {
+				t.Errorf("the remedy for a ready cluster is %s", runbook.RemedyOf(err))
 			}
-			return nil, nil
-		}
-	})
-	env := provisionDemo(t, w, nil)
-	if err := env.GetWorkflowError(); err == nil || !strings.Contains(err.Error(), "flavor withdrawn") {
-		t.Errorf("error: %v", err)
-	}
-	if w.record.Phase != cluster.PhaseReady || len(w.machines) != 5 {
-		t.Errorf("phase %s, %d machines", w.record.Phase, len(w.machines))
+			wantCluster(r, cluster.PhaseReady, 2)
+		})
 	}
 }
 
-// A second run cannot know what the cluster has done since the first.
-func TestResumedRunDeletesNothing(t *testing.T) {
-	w := newFakeWorld()
-	provisionDemo(t, w, nil)
-	w.change(func() {
-		w.record.Phase, w.record.Ref.UID = cluster.PhaseCreating, "earlier"
-		w.inject = func(op string, _ int) (error, error) {
-			if op == "sync members" {
-				return fault.New(fault.Invalid, op, "no"), nil
+// Only the source that has started a creation owns the cluster. What people write into the input is only shown.
+func TestApplyKnowsTheOwner(t *testing.T) {
+	for _, owner := range []string{"fleet", ""} {
+		rig.Test(t, func(r *rig.Rig) {
+			apply := func(source string, byHand bool) error {
+				in := api.ApplyInput{Cluster: r.Publish(smallCluster), Origin: &api.SpecOrigin{Source: source}}
+				if byHand {
+					return r.Wait(r.Start(rig.Lock, api.TypeApplyCluster, in), nil)
+				}
+				return r.Wait(r.StartChild(cluster.GitSourceID(source), rig.Lock, api.TypeApplyCluster, in), nil)
 			}
-			return nil, nil
-		}
-	})
-	err := provisionDemo(t, w, nil).GetWorkflowError()
-	if len(w.machines) != 5 || w.record.Phase != cluster.PhaseFailed || runbook.RemedyOf(err).Subcommand() != "apply" {
-		t.Errorf("phase %s, %d machines: %v", w.record.Phase, len(w.machines), err)
-	}
-}
-
-func TestProvisionAgainIsANoOp(t *testing.T) {
-	w := newFakeWorld()
-	provisionDemo(t, w, nil)
-	calls := w.calls["create machine"]
-	env := provisionDemo(t, w, nil)
-	var out api.ProvisionResult
-	if err := env.GetWorkflowResult(&out); err != nil {
-		t.Fatal(err)
-	}
-	if !out.Unchanged || w.calls["create machine"] != calls {
-		t.Errorf("result %+v, %d more creates", out, w.calls["create machine"]-calls)
-	}
-	w.change(func() { w.record.Ref.UID = "earlier" }) // the test environment gives every run the same id
-	other := demoSpec()
-	other.Spec.ControlPlane.Replicas = 1
-	env = run(t, w, cluster.LifecycleID("demo"), lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: other}, nil)
-	if err := env.GetWorkflowError(); runbook.KindOf(err) != fault.Conflict {
-		t.Errorf("another spec: %v", err)
+			if r.Must(apply("fleet", owner == "")); r.Record().Owner.Source != owner {
+				t.Errorf("the owner is %+v, want %q", r.Record().Owner, owner)
+			}
+			wantError(r, apply("other", false), fault.Conflict, `cluster "demo" does not belong to source other`)
+		})
 	}
 }

@@ -1,4 +1,4 @@
-package workflows
+package workflows_test
 
 import (
 	"slices"
@@ -6,125 +6,90 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/mock"
-	"go.temporal.io/sdk/testsuite"
+	"go.temporal.io/sdk/client"
 
-	sweepact "github.com/ichor-project/ichor/activities/sweep"
-	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/rig"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/sweep"
 )
 
-// sweep runs one sweep after another one that returned before.
-func runSweep(t *testing.T, w *fakeWorld, mode wire.SweepMode, before *api.SweepResult) api.SweepResult {
+// sweeper has a machine with the tags of a group, which that group has not made.
+type sweeper struct {
+	*rig.Rig
+	orphan string
+}
+
+func withOrphan(t *testing.T, group, mode string, f func(sweeper)) {
 	t.Helper()
-	w.sweeps = mode
-	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
-		env := newEnv(t, w, cluster.SweepID("demo"))
-		if before != nil {
-			last := *before
-			last.Since = map[string]time.Time{}
-			for id, at := range before.Since {
-				last.Since[id] = at.Add(-time.Hour)
-			}
-			env.SetLastCompletionResult(last)
-		}
-		// The worker uses its own settings, not the older ones of the schedule.
-		env.ExecuteWorkflow(sweep.SweepOrphans,
-			api.SweepInput{Cluster: w.record.Ref, Settings: wire.SweepSettings{Mode: wire.SweepDelete, Age: time.Nanosecond}})
-		return env
-	})
-	var out api.SweepResult
-	if err := env.GetWorkflowResult(&out); err != nil {
-		t.Fatal(err)
+	rig.Test(t, func(r *rig.Rig) {
+		r.Create(smallCluster)
+		f(sweeper{r, r.World.AddOrphan(r.Machines(group)[0].Name)})
+	}, "--sweep", mode, "--sweep-every", "240h", "--sweep-age", "10m")
+}
+
+// after lets time pass, and returns the result of a sweep by the schedule. The orphan has to exist unless that has deleted it.
+func (s sweeper) after(d time.Duration) (out api.SweepResult) {
+	s.T.Helper()
+	time.Sleep(d)
+	schedule := s.Client.ScheduleClient().GetHandle(s.T.Context(), cluster.SweepID("demo"))
+	s.Must(schedule.Trigger(s.T.Context(), client.ScheduleTriggerOptions{}))
+	described, err := schedule.Describe(s.T.Context())
+	s.Must(err)
+	started := described.Info.RecentActions[len(described.Info.RecentActions)-1].StartWorkflowResult
+	s.Must(s.Wait(s.Client.GetWorkflow(s.T.Context(), started.WorkflowID, ""), &out))
+	if deleted := s.Events(world.Deleted); slices.Equal(deleted, []string{s.orphan}) != out.Deleted || len(deleted) > 1 {
+		s.T.Errorf("deleted %v: %+v", deleted, out)
 	}
 	return out
 }
 
-// A machine that belongs to no group is deleted after two sweeps, if the worker's settings say so. Control
-// planes are never deleted.
+// A machine that belongs to no group for long enough is deleted, if the worker's settings say so. Control planes never are.
 func TestSweepDeletesAfterTwoSweeps(t *testing.T) {
-	for role, left := range map[cluster.Role]int{cluster.RoleWorker: 4, cluster.RoleControlPlane: 5} {
-		t.Run(string(role), func(t *testing.T) {
-			w := newFakeWorld()
-			provisionDemo(t, w, nil)
-			w.change(func() {
-				orphan := slices.IndexFunc(w.machines, func(m cloud.Machine) bool { return m.Role == role })
-				for i, m := range w.machines {
-					if i != orphan {
-						w.objects["claims"] += m.Ref.Cloud + " "
-					}
+	for _, c := range []struct {
+		group, mode string
+		deleted     bool
+	}{{"worker", "delete", true}, {"worker", "report", false}, {cluster.ControlPlaneGroup, "delete", false}} {
+		withOrphan(t, c.group, "delete", func(s sweeper) {
+			for _, d := range []time.Duration{0, 5 * time.Minute} {
+				if out := s.after(d); len(out.Unclaimed) != 1 || len(out.Orphans) != 0 {
+					t.Errorf("%+v, after %s: %+v", c, d, out)
 				}
-			})
-			first := runSweep(t, w, wire.SweepDelete, nil)
-			if len(first.Unclaimed) != 1 || len(first.Orphans) != 0 || len(w.machines) != 5 {
-				t.Errorf("first sweep: %+v, %d machines", first, len(w.machines))
 			}
-			soon := first
-			soon.Since = map[string]time.Time{}
-			for id, at := range first.Since {
-				soon.Since[id] = at.Add(30 * time.Minute)
-			}
-			if early := runSweep(t, w, wire.SweepDelete, &soon); len(early.Unclaimed) != 1 || len(early.Orphans) != 0 || len(w.machines) != 5 {
-				t.Errorf("after half of the time: %+v, %d machines", early, len(w.machines))
-			}
-			told := runSweep(t, w, wire.SweepReport, &first)
-			if len(told.Orphans) != 1 || told.Deleted || len(w.machines) != 5 {
-				t.Errorf("dry run: %+v, %d machines", told, len(w.machines))
-			}
-			if off := runSweep(t, w, wire.SweepOff, &first); off.Skipped == "" || len(w.machines) != 5 {
-				t.Errorf("switched off: %+v, %d machines", off, len(w.machines))
-			}
-			second := runSweep(t, w, wire.SweepDelete, &first)
-			if len(second.Orphans) != 1 || second.Deleted != (left == 4) || len(w.machines) != left {
-				t.Errorf("second sweep: %+v, %d machines", second, len(w.machines))
+			s.Worker.Stop() // the schedule has the settings of this one
+			s.Flags = append(s.Flags, "--sweep", c.mode)
+			s.StartWorker()
+			if out := s.after(6 * time.Minute); len(out.Orphans) != 1 || out.Deleted != c.deleted {
+				t.Errorf("%+v: %+v", c, out)
 			}
 		})
 	}
 }
 
-// During a rolling update an older worker may run the sweep. It treats a group that does not answer like
-// one without machines, so its orphans are only reported.
-func TestSweepOfAnOlderWorkerDeletesNothing(t *testing.T) {
-	w := newFakeWorld()
-	provisionDemo(t, w, nil)
-	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
-		env := newEnv(t, w, cluster.SweepID("demo"))
-		env.OnActivity("FindOrphans", mock.Anything, mock.Anything).Return(sweepact.FindOrphansResult{Unclaimed: []string{"x"}, Orphans: w.machines}, nil)
-		env.ExecuteWorkflow(sweep.SweepOrphans, api.SweepInput{Cluster: w.record.Ref, Settings: wire.SweepSettings{Mode: wire.SweepDelete}})
-		return env
-	})
-	var out api.SweepResult
-	if err := env.GetWorkflowResult(&out); err != nil {
-		t.Fatal(err)
-	}
-	if out.Deleted || len(out.Orphans) != 5 || len(w.machines) != 5 {
-		t.Errorf("sweep: %+v, %d machines", out, len(w.machines))
-	}
-}
-
-func TestSweepSkipsWhatItCannotRead(t *testing.T) {
-	w := newFakeWorld()
-	provisionDemo(t, w, nil)
-	w.change(func() {
-		w.inject = func(op string, _ int) (error, error) {
-			if op == "claims" {
-				return fault.New(fault.Unavailable, op, "no worker"), nil
+// An orphan is due, but the sweep must not delete it.
+func TestSweepDeletesOnlyWhatItKnows(t *testing.T) {
+	for skipped, trouble := range map[string]func(sweeper){
+		"disabled": func(s sweeper) {
+			s.Worker.Stop()
+			s.Flags = append(s.Flags, "--sweep", "off")
+			s.StartWorker()
+		},
+		"group": func(s sweeper) { terminate(s.Rig, rig.Workers) },
+		// Its groups may be creating machines, or ending.
+		"deleting": func(s sweeper) { s.ChangeRecord(func(rec *cluster.Record) { rec.Phase = cluster.PhaseDeleting }) },
+		// A worker that names no mode treats a group that does not answer like one without machines.
+		"": func(s sweeper) {
+			edit(s.Rig, "FindOrphans", func(_ rig.Call, out *sweep.FindOrphansResult) { out.Mode = "" })
+		},
+	} {
+		withOrphan(t, "worker", "delete", func(s sweeper) {
+			s.after(0)
+			time.Sleep(11 * time.Minute)
+			trouble(s)
+			if out := s.after(0); out.Deleted || !strings.Contains(out.Skipped, skipped) || (len(out.Orphans) > 0) != (skipped == "") {
+				t.Errorf("want %q: %+v", skipped, out)
 			}
-			return nil, nil
-		}
-	})
-	out := runSweep(t, w, wire.SweepDelete, &api.SweepResult{Unclaimed: []string{w.machines[0].Ref.Cloud}})
-	if out.Skipped == "" || len(out.Orphans) != 0 || len(w.machines) != 5 {
-		t.Errorf("sweep: %+v, %d machines", out, len(w.machines))
-	}
-	// Groups of a cluster that is not ready may be creating machines, or ending.
-	w.change(func() { w.inject, w.record.Phase = nil, cluster.PhaseDeleting })
-	if out := runSweep(t, w, wire.SweepDelete, &api.SweepResult{Unclaimed: []string{w.machines[0].Ref.Cloud}}); !strings.Contains(out.Skipped,
-		"deleting") || len(out.Unclaimed) > 0 {
-		t.Errorf("of a cluster that is being deleted: %+v", out)
+		})
 	}
 }
