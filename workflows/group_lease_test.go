@@ -54,7 +54,8 @@ func TestLeaseExpires(t *testing.T) {
 				g.World.Vanish(m.Name)
 				g.after(4*time.Minute, "1 ready")
 				g.wantMade(1, 0)
-				if now := g.after(30*time.Minute, "1 ready").Members[0]; (now.Lease != nil) != c.lasts || (now.Note != "") != c.lasts || (now.ID == m.ID) != c.lasts {
+				now := g.after(30*time.Minute, "1 ready").Members[0]
+				if (now.Lease != nil) != c.lasts || (now.Note != "") != c.lasts || (now.ID == m.ID) != c.lasts {
 					t.Errorf("%+v", now)
 				}
 			})

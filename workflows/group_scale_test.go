@@ -296,7 +296,8 @@ func TestScalingConverges(t *testing.T) {
 			g.Signal(g.id, api.SignalResume, nil)
 			g.Await(fmt.Sprintf("round %d converges", round), func() bool {
 				s := g.status()
-				within := slices.DeleteFunc(slices.Clone(s.Members), func(m api.GroupMember) bool { return m.Failure != nil && m.Failure.Reason == fault.BeyondMax })
+				beyond := func(m api.GroupMember) bool { return m.Failure != nil && m.Failure.Reason == fault.BeyondMax }
+				within := slices.DeleteFunc(slices.Clone(s.Members), beyond)
 				return s.Target == len(s.Members) && len(within) == len(g.machines()) &&
 					!slices.ContainsFunc(within, func(m api.GroupMember) bool { return m.Phase != api.MemberReady })
 			})

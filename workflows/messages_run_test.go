@@ -1,4 +1,4 @@
-package workflows
+package workflows_test
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/workflows"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -97,7 +98,7 @@ func (r receiver) run(t *testing.T, input []any, messages ...delivery) outcome {
 			DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&isolation{answers: r.answers, effects: &o.Effects}},
 		})
 		env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: r.id, TaskQueue: api.TaskQueue})
-		Register(onlyWorkflows{env}, runbook.Activities{})
+		workflows.Register(onlyWorkflows{env}, runbook.Activities{})
 		if r.prepare != nil {
 			r.prepare(env)
 		}
@@ -154,7 +155,7 @@ func (o *outcome) query(t *testing.T, env *testsuite.TestWorkflowEnvironment) {
 	}
 }
 
-type onlyWorkflows struct{ Registry }
+type onlyWorkflows struct{ workflows.Registry }
 
 func (onlyWorkflows) RegisterActivity(any) {}
 

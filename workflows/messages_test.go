@@ -1,4 +1,4 @@
-package workflows
+package workflows_test
 
 import (
 	"encoding/base64"
@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -20,11 +19,11 @@ import (
 	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/process/codec"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/workflows"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -79,22 +78,11 @@ func demoSpec() cluster.Cluster {
 	}
 }
 
-func groupInput(target int) api.GroupInput {
-	t := wire.DefaultTiming()
-	t.Poll = 10 * time.Millisecond
-	caps := cloud.Capabilities{
-		Idempotency: cloud.TagScan, Settle: 30 * time.Second, AbsenceWindow: time.Minute, CreateTimeout: 2 * time.Minute,
-		PostWindow: 20 * time.Second, Poll: 10 * time.Millisecond, SpreadLimit: 4,
-	}
-	return api.GroupInput{
-		Cluster: demoRef, Group: "worker", Role: cluster.RoleWorker, Cloud: cluster.Cloud{Provider: "fake"}, Flavor: "flex-4-2",
-		Spread: true, Target: target, CloudContext: api.CloudContext{Account: "acct", Capabilities: caps, Timing: t},
-	}
-}
-
 func groupReceiver() receiver {
-	in := groupInput(0)
-	in.Max, in.Zone, in.State = 5, "z", &api.GroupState{Seed: "seed", Settled: true}
+	in := api.GroupInput{
+		Cluster: demoRef, Group: "worker", Role: cluster.RoleWorker, Cloud: cluster.Cloud{Provider: "fake"}, Flavor: "flex-4-2", Zone: "z", Max: 5,
+		CloudContext: api.CloudContext{Account: "acct", Timing: wire.DefaultTiming()}, State: &api.GroupState{Seed: "seed", Settled: true},
+	}
 	other := in
 	other.Max = 7
 	ofCluster := jsonText(api.GroupMessage{Cluster: demoRef})
@@ -193,7 +181,7 @@ func (w *workflowNames) RegisterWorkflowWithOptions(_ any, o workflow.RegisterOp
 // TestEveryMessageIsUnderstoodOrRefused takes every input, signal and update of every workflow. One without a row fails it.
 func TestEveryMessageIsUnderstoodOrRefused(t *testing.T) {
 	var all workflowNames
-	Register(&all, runbook.Activities{})
+	workflows.Register(&all, runbook.Activities{})
 	for _, kind := range all.kinds {
 		if !slices.ContainsFunc(receivers(), func(r receiver) bool { return r.kind == kind }) {
 			t.Errorf("%s has no row", kind)

@@ -18,7 +18,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/lives/rig"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/nodegroup"
+	"github.com/ichor-project/ichor/workflows/scaling"
 )
 
 // request is a message that scales a group.
@@ -208,9 +208,10 @@ func (s *soak) audit() {
 	var before, after []request
 	for i, run := range runs {
 		for _, e := range s.Temporal.History(run) {
-			signal, update := e.GetWorkflowExecutionSignaledEventAttributes(), e.GetWorkflowExecutionUpdateAcceptedEventAttributes().GetAcceptedRequest().GetInput()
+			signal := e.GetWorkflowExecutionSignaledEventAttributes()
+			update := e.GetWorkflowExecutionUpdateAcceptedEventAttributes().GetAcceptedRequest().GetInput()
 			r := request{op: cmp.Or(signal.GetSignalName(), update.GetName())}
-			if !slices.Contains(nodegroup.ScaleOps, r.op) {
+			if !slices.Contains(scaling.Ops, r.op) {
 				continue
 			}
 			s.Must(s.Options.DataConverter.FromPayloads(cmp.Or(signal.GetInput(), update.GetArgs()), &r.ScaleRequest))
@@ -221,7 +222,8 @@ func (s *soak) audit() {
 			}
 		}
 	}
-	if got := modelOf(before...).all(); len(got) != memo.Target || at < len(runs)-2 || len(after) < 3 || facts.Cluster != s.in.Cluster || facts.Max != s.in.Max {
+	got := modelOf(before...).all()
+	if len(got) != memo.Target || at < len(runs)-2 || len(after) < 3 || facts.Cluster != s.in.Cluster || facts.Max != s.in.Max {
 		s.T.Errorf("the memo is of run %d of %d: %+v, %+v; the requests before it make %v, and %d follow", at, len(runs), facts, memo, got, len(after))
 	}
 	if diff := gocmp.Diff(modelOf(s.acked...).all(), modelOf(append(before, after...)...).all()); diff != "" {

@@ -1,15 +1,11 @@
-package workflows
+package workflows_test
 
 import (
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"go.temporal.io/sdk/testsuite"
 )
-
-// simulatedStart is the time at which every call of simulate begins.
-var simulatedStart = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // simulate calls run, which creates a test environment and executes its workflow, with a simulated wall clock. The environment skips
 // time only while no activity runs. It measures the timeouts of activities by the wall clock, and fires timers by it while one runs.

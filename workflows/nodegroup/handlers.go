@@ -17,9 +17,6 @@ import (
 // Signals are all that a group takes.
 var Signals = append([]string{api.SignalEnd, api.SignalAsk, api.SignalAttach, api.SignalConfigure}, scaling.Ops...)
 
-// ScaleOps are the requests to scale.
-var ScaleOps = scaling.Ops
-
 // registerHandlers registers the query, the signals and the updates of the group. The workflow's loop
 // receives the signals, because it must not yield between the last receive and the decision to continue
 // as new: a separate receiver would lose some.

@@ -75,7 +75,7 @@ func Run[Out any](r *Rig, id, kind string, in any) (out Out, err error) {
 func (r *Rig) Signal(id, name string, message any) {
 	r.T.Helper()
 	r.Must(r.Client.SignalWorkflow(r.T.Context(), id, "", name, message))
-	time.Sleep(10 * time.Millisecond) // the SDK spaces its polls, so synctest.Wait would let the next message overtake this one
+	time.Sleep(200 * time.Millisecond) // the SDK pauses between polls, so after synctest.Wait the next message could share its task
 }
 
 // Update sends one, and waits for its result.

@@ -39,6 +39,8 @@
 //
 // Prometheus (prometheus.go) evaluates nothing: a test sets the answer to each query. The product's client reads it.
 //
+// Any kubeconfig opens the oldest cluster.
+//
 // A Helm release has its values and no objects, so it has no hooks and is always healthy.
 //
 // A test causes faults (faults.go), sees, fails or holds single calls (calls.go), and reads the state (observe.go), the acts of Ichor (events.go)
