@@ -1,6 +1,7 @@
 package workflows_test
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -97,17 +98,20 @@ func TestNeverJoins(t *testing.T) {
 	withGroup(t, "min: 0, max: 5, count: 0", func(g *group) {
 		// The autoscaler asks every ten seconds, and gives up after 15 minutes.
 		givesUp := time.Now().Add(15*time.Minute - 10*time.Second)
+		g.World.Intercept(func(_ context.Context, c world.Call) error {
+			if c.Method == "EnsureMachine" && c.Writes && c.Done {
+				time.AfterFunc(booting, func() { g.World.BreakKubelet(c.Target) })
+			}
+			return nil
+		})
 		g.more("a", 1)
 		first := g.after(booting, "1 booting").Members[0]
-		g.World.BreakKubelet(first.Name)
 		g.Await("it is replaced", func() bool { return len(g.events(world.Created)) == 2 })
-		time.Sleep(booting)
 		members := g.status().Members
 		second := members[slices.IndexFunc(members, api.GroupMember.Counted)]
 		if second.Replaces != 1 || !slices.Contains(second.Aliases, first.ProviderID) || second.Instance != instanceOf("a", 0) {
 			t.Errorf("replacement: %+v", second)
 		}
-		g.World.BreakKubelet(second.Name)
 		if s := g.after(time.Until(givesUp), "1 failed"); s.Backoff == nil || s.Backoff.Failures != 1 {
 			t.Errorf("back-off: %+v", s.Backoff)
 		}

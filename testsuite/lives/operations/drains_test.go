@@ -161,8 +161,8 @@ func TestReplacementIsKeptFromTheAutoscaler(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			o.equal(o.Machines(workers)[1].Holder, holder)
 			if tc.forced {
-				o.Signal(rig.Workers, api.SignalDeleteNodes, api.ScaleRequest{RequestID: old, Nodes: []string{old}, Force: true})
 				o.World.EmptyNode(old) // or the world would miss its eviction
+				o.Signal(rig.Workers, api.SignalDeleteNodes, api.ScaleRequest{RequestID: old, Nodes: []string{old}, Force: true})
 			} else {
 				o.heal()
 			}
