@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strings"
@@ -28,15 +29,20 @@ func KeepsAPI(from, to secrets.Value, talosVersion string) (bool, error) {
 }
 
 func changesBetween(from, to secrets.Value, talosVersion string) ([]live.ConfigChange, error) {
-	was, err := configFields(from)
-	if err != nil {
-		return nil, err
-	}
-	will, err := configFields(to)
+	was, will, err := fieldsOfBoth(from, to)
 	if err != nil {
 		return nil, err
 	}
 	return configChanges(was, will, talosVersion), nil
+}
+
+// fieldsOfBoth reads two machine configs. Most are equal, and then share one result.
+func fieldsOfBoth(from, to secrets.Value) (was, will fields, err error) {
+	if was, err = configFields(from); err != nil || bytes.Equal(from.Reveal(), to.Reveal()) {
+		return was, was, err
+	}
+	will, err = configFields(to)
+	return was, will, err
 }
 
 func reboots(changes []live.ConfigChange) bool {

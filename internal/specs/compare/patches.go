@@ -170,15 +170,12 @@ func (k *patchCheck) diff(ctx context.Context, g *groupChange, role cluster.Role
 	if err != nil {
 		return err
 	}
-	if g.was, err = configFields(from); err != nil {
-		return err
-	}
-	if g.will, err = configFields(to); err != nil {
+	if g.was, g.will, err = fieldsOfBoth(from, to); err != nil {
 		return err
 	}
 	g.resets = catalog.Of(k.rec.Spec.Cloud).Resets
 	g.before, g.after, g.changes = before, after, configChanges(g.was, g.will, k.want.Talos.Version)
-	if !g.isNew {
+	if !g.isNew && !bytes.Equal(from.Reveal(), to.Reveal()) {
 		g.network, err = networkChange(from, to, g.was)
 	}
 	return err

@@ -36,11 +36,7 @@ var (
 // machine gets. If there are any, it keeps all such settings. encrypted says which of its open volumes are so; it is nil if that is
 // not known. Error: Internal when a config cannot be read.
 func Fit(running, wanted secrets.Value, encrypted map[string]bool) (config secrets.Value, lacks []string, err error) {
-	was, err := configFields(running)
-	if err != nil {
-		return config, nil, err
-	}
-	will, err := configFields(wanted)
+	was, will, err := fieldsOfBoth(running, wanted)
 	if err != nil {
 		return config, nil, err
 	}
