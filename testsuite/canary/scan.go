@@ -5,6 +5,7 @@ import (
 	"compress/flate"
 	"compress/gzip"
 	"compress/zlib"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -30,16 +31,16 @@ const (
 // inside base64, gzip and zlib, also one within another. JSON is walked, so
 // that the finding names the field. where is the name of b in findings.
 func (s *Set) Scan(where string, b []byte) []Finding {
-	found := findings{}
+	found := findings{how: map[place]string{}, clean: map[[sha256.Size]byte]int{}}
 	var doc any
 	if trimmed := bytes.TrimSpace(b); len(trimmed) > 0 && strings.ContainsRune("{[", rune(trimmed[0])) && json.Unmarshal(trimmed, &doc) == nil {
 		s.walk(where, doc, found)
 	}
-	if len(found) == 0 {
+	if len(found.how) == 0 {
 		s.scan(where, "", b, maxDepth, found)
 	}
-	out := make([]Finding, 0, len(found))
-	for at, how := range found {
+	out := make([]Finding, 0, len(found.how))
+	for at, how := range found.how {
 		out = append(out, Finding{Secret: at.secret, Where: at.where, How: how})
 	}
 	slices.SortFunc(out, func(a, b Finding) int {
@@ -48,13 +49,18 @@ func (s *Set) Scan(where string, b []byte) []Finding {
 	return out
 }
 
-// findings has the encoding of each secret in each place, the simplest of several.
-type findings map[struct{ where, secret string }]string
+type place struct{ where, secret string }
+
+type findings struct {
+	// how has the encoding of each secret in each place, the simplest of several.
+	how map[place]string
+	// clean has the depths to which sequences of base64 have no secret, by their digests. Histories repeat their payloads.
+	clean map[[sha256.Size]byte]int
+}
 
 func (f findings) add(where, secret, how string) {
-	at := struct{ where, secret string }{where, secret}
-	if have, ok := f[at]; !ok || len(how) < len(have) {
-		f[at] = how
+	if have, ok := f.how[place{where, secret}]; !ok || len(how) < len(have) {
+		f.how[place{where, secret}] = how
 	}
 }
 
@@ -81,7 +87,7 @@ var blank = strings.NewReplacer(" ", "", "\t", "", "\r", "", "\n", "", `\n`, "",
 const minRun = 16
 
 func notBase64(r rune) bool {
-	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("+/_-", r)
+	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '+' && r != '/' && r != '_' && r != '-'
 }
 
 // scan searches b and the parts that are encoded in it. how has the encodings that were decoded so far.
@@ -125,9 +131,10 @@ func unescape(b []byte) []byte {
 }
 
 func (s *Set) match(where, how string, b []byte, found findings) {
+	text := string(b)
 	for _, sec := range s.secrets {
 		for _, f := range sec.forms {
-			if bytes.Contains(b, []byte(f.text)) {
+			if strings.Contains(text, f.text) {
 				found.add(where, sec.name, how+f.name)
 				break
 			}
@@ -146,6 +153,10 @@ func (s *Set) scanBase64(where, how string, b []byte, depth int, found findings)
 		if bytes.ContainsAny(run, "-_") {
 			enc = base64.RawURLEncoding
 		}
+		digest := sha256.Sum256(run)
+		if found.clean[digest] >= depth {
+			continue
+		}
 		for offset := range 4 {
 			part := run[offset:]
 			part = part[:len(part)-len(part)%4+keep(len(part)%4)]
@@ -155,6 +166,9 @@ func (s *Set) scanBase64(where, how string, b []byte, depth int, found findings)
 				continue
 			}
 			s.scan(where, how, plain[:n], depth-1, found)
+		}
+		if len(found.how) == 0 {
+			found.clean[digest] = depth
 		}
 	}
 }
@@ -218,15 +232,6 @@ func appendRead(out []inflated, name string, r io.ReadCloser) []inflated {
 		return out
 	}
 	return append(out, inflated{name, body})
-}
-
-// ScanReader scans everything that r holds.
-func (s *Set) ScanReader(where string, r io.Reader) ([]Finding, error) {
-	b, err := io.ReadAll(r)
-	if err != nil {
-		return nil, err
-	}
-	return s.Scan(where, b), nil
 }
 
 // ScanDir scans every regular file below root and returns how many there were.
