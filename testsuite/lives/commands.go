@@ -20,26 +20,21 @@ func (l *Life) Slowly(what string, done func() bool) {
 	}
 }
 
-// AnswersYes is a person who confirms what a command asks.
-func AnswersYes(p advice.Person) advice.Person {
+// AnswersYes is a person who confirms what these commands ask, or what all do.
+func AnswersYes(p advice.Person, commands ...string) advice.Person {
 	types := p.Types
-	p.Types = func(words []string) string { return types(append(words, "--yes")) }
+	p.Types = func(words []string) string {
+		if len(commands) == 0 || slices.Contains(commands, words[1]) {
+			words = append(words, "--yes")
+		}
+		return types(words)
+	}
 	return p
 }
 
 // Agreeing is a person who confirms what a command asks.
 func (l *Life) Agreeing(reads ...string) advice.Person {
-	p := l.Person(reads...)
-	types := p.Types
-	p.Types = func(words []string) string {
-		l.T.Helper()
-		if slices.Contains([]string{"apply", "delete", "restore"}, words[1]) {
-			words = append(words, "--yes")
-		}
-		defer l.SlowQueries()()
-		return types(words)
-	}
-	return p
+	return AnswersYes(l.Person(reads...), "apply", "delete", "restore")
 }
 
 // Person reads the output of a command, and types commands of ichor. The newest file stands for FILE.
@@ -82,14 +77,8 @@ func (l *Life) Exits(code int, text, spec string, args ...string) string {
 
 // Consenting is a person who confirms what a command asks, and whose remedies work at once.
 func (l *Life) Consenting(reads ...string) advice.Person {
-	p := l.Person(reads...)
-	types := p.Types
-	p.Waits, p.Types = nil, func(words []string) string {
-		if slices.Contains([]string{"apply", "upgrade", "rotate", "restore", "recover"}, words[1]) {
-			words = append(words, "--yes")
-		}
-		return types(words)
-	}
+	p := AnswersYes(l.Person(reads...), "apply", "upgrade", "rotate", "restore", "recover")
+	p.Waits = nil
 	return p
 }
 

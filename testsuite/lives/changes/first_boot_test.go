@@ -16,7 +16,6 @@ func applySays(l *lives.Life, after time.Duration, code int, want ...string) {
 	l.T.Helper()
 	l.Ichor("apply", "-f", "-", "--yes", "--detach")
 	time.Sleep(after)
-	defer l.SlowQueries()()
 	a := l.Tell("watch", lives.Demo)
 	for _, text := range want {
 		if !strings.Contains(a.Out+a.ErrOut, text) {
@@ -121,14 +120,13 @@ func TestWorkerNodeNeverComes(t *testing.T) {
 		l.Ichor("backup", lives.Demo)
 		l.Delete()
 		l.World.HangAtBoot("-"+lives.Workers+"-", forGood, forGood, forGood, forGood)
-		restore, watched := l.SlowQueries(), make(chan lives.Answer, 1)
+		watched := make(chan lives.Answer, 1)
 		time.AfterFunc(20*time.Minute, func() { watched <- l.Run("watch", lives.Demo) })
 		for _, a := range []lives.Answer{l.Tell("recover", lives.Demo, "--yes"), <-watched} {
 			if a.Code != 1 || !strings.Contains(a.ErrOut, "lacks 2 worker nodes") {
 				l.T.Fatalf("exit code %d:\n%s%s", a.Code, a.Out, a.ErrOut)
 			}
 		}
-		restore()
 		l.Await("the group has tried again by itself", func() bool { return len(l.Machines(lives.Workers)) == 2 && l.Unhealthy() == "" })
 	})
 }

@@ -26,11 +26,7 @@ func encrypts(config string) bool { return strings.Contains(config, "systemDiskE
 func tellOfVolumes(t *testing.T, f lives.File, story func(lives.Volumes)) {
 	synctest.Test(t, func(t *testing.T) {
 		v := lives.Volumes{Life: lives.NewLife(t, nil), Born: map[string]bool{}}
-		defer func() {
-			if t.Failed() {
-				t.Log(v.Story())
-			}
-		}()
+		defer v.LogStory()
 		v.File = f
 		apply(v, f.String(), 5-lives.When(f.Planes == 1, 2))
 		story(v)

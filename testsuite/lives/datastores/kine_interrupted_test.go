@@ -130,7 +130,6 @@ func TestKineTablesAreKeptDespiteALostResult(t *testing.T) {
 		l.File = lives.File{Planes: 1, Max: 3}
 		l.LosingResults([]string{"ClaimDatabase", "KeepTables"}, func() {
 			s := newStricken(l, func(args ...string) lives.Answer {
-				defer l.SlowQueries()()
 				return l.RunWith(l.File.String()+lives.RestoredKine, args...)
 			})
 			if !s.db.IsKept() {

@@ -19,31 +19,27 @@ import (
 // Each edit that lives draw has the same effects and removals in ichor plan, in the request of its source and on the page of the console.
 func TestOnePreview(t *testing.T) {
 	for name, onPool := range map[string]bool{"cloud": false, "pool": true} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				l := lives.NewLife(t, nil)
-				defer l.LogStory()
-				l.ProvideChart()
-				if l.OnPool = onPool; onPool {
-					l.ProvidePool()
-				}
-				base := lives.File{Planes: 3, Max: 3, Batch: true, Addon: 1, Pool: onPool}
-				l.Followed = true
-				l.AddSource(lives.Fleet)
-				l.Deliver(base)
-				l.Await("the cluster is ready", func() bool { return l.Steady })
-				l.Ichor("scale", lives.Demo+"/"+lives.Workers, "--to", "3")
-				m, seen := newTeam(l, "clusters: [demo]"), map[string]int{}
-				for _, e := range append(slices.Clone(lives.Edits), lives.Edit{Text: "a smaller EPHEMERAL", Change: func(f *lives.File) { f.Ephemeral[1]++ }}) {
-					l.Say("The file is edited: %s.", e.Text)
-					l.File = base
-					e.Change(&l.File)
-					m.comparePreviews(seen)
-				}
-				if seen["removals"] != 5 || seen["replacing patches"] != 1 {
-					t.Errorf("the edits had %v", seen)
-				}
-			})
+		lives.BeforeCreation(t, name, func(l *lives.Life) {
+			l.ProvideChart()
+			if l.OnPool = onPool; onPool {
+				l.ProvidePool()
+			}
+			base := lives.File{Planes: 3, Max: 3, Batch: true, Addon: 1, Pool: onPool}
+			l.Followed = true
+			l.AddSource(lives.Fleet)
+			l.Deliver(base)
+			l.Await("the cluster is ready", func() bool { return l.Steady })
+			l.Ichor("scale", lives.Demo+"/"+lives.Workers, "--to", "3")
+			m, seen := newTeam(l, "clusters: [demo]"), map[string]int{}
+			for _, e := range append(slices.Clone(lives.Edits), lives.Edit{Text: "a smaller EPHEMERAL", Change: func(f *lives.File) { f.Ephemeral[1]++ }}) {
+				l.Say("The file is edited: %s.", e.Text)
+				l.File = base
+				e.Change(&l.File)
+				m.comparePreviews(seen)
+			}
+			if seen["removals"] != 5 || seen["replacing patches"] != 1 {
+				l.T.Errorf("the edits had %v", seen)
+			}
 		})
 	}
 }

@@ -144,9 +144,7 @@ func TestLockOut(t *testing.T) {
 	inNewOffice(t, "a sweep removes the listener after a crash", lives.InitAWS, "", func(s *lives.Initial) {
 		s.Set(lives.NewAdmins)
 		s.Exits(0, lives.ApplyInitial+" --detach")
-		for !s.World.ForwardsTalos() {
-			time.Sleep(100 * time.Millisecond)
-		}
+		s.Soon("there is a listener", s.World.ForwardsTalos)
 		s.Worker.Kill()
 		s.Must(s.Client.TerminateWorkflow(s.T.Context(), cluster.LifecycleID(lives.Demo), "", "by a person"))
 		s.StartWorker()

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
@@ -69,16 +68,13 @@ func TestRestoreAsksForLocalVolumes(t *testing.T) {
 	})
 
 	for _, datastore := range []string{cluster.DatastoreKine, cluster.DatastoreSQLite} {
-		t.Run("with "+datastore, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				l := lives.NewLife(t, nil)
-				l.File = lives.File{Planes: 1, Max: 3, Stores: lives.Planes}
-				l.ProvideDatastore(datastore)
-				l.Deliver(l.File)
-				l.Await("the cluster is ready", func() bool { return l.Steady })
-				l.Ichor("backup", lives.Demo)
-				restoreLoses(l, l.Names(lives.Planes)[0], lives.StoreVolume, nothing(l), "--snapshot", "latest")
-			})
+		lives.BeforeCreation(t, "with "+datastore, func(l *lives.Life) {
+			l.File = lives.File{Planes: 1, Max: 3, Stores: lives.Planes}
+			l.ProvideDatastore(datastore)
+			l.Deliver(l.File)
+			l.Await("the cluster is ready", func() bool { return l.Steady })
+			l.Ichor("backup", lives.Demo)
+			restoreLoses(l, l.Names(lives.Planes)[0], lives.StoreVolume, nothing(l), "--snapshot", "latest")
 		})
 	}
 }

@@ -47,15 +47,11 @@ func rotateUntilTwoTokens(l *lives.Life) string {
 	old := l.MachineTokens()[0]
 	l.Disturb()
 	l.Ichor("rotate", lives.Demo, "machine-token", "--yes", "--detach")
-	for end := time.Now().Add(lives.Patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		for _, m := range l.World.Machines() {
-			if m.MachineToken != old {
-				return m.Name
-			}
-		}
+	first := func() int {
+		return slices.IndexFunc(l.World.Machines(), func(m world.Machine) bool { return m.MachineToken != old })
 	}
-	l.T.Fatal("no node gets another machine token")
-	return ""
+	l.Soon("a node has another machine token", func() bool { return first() >= 0 })
+	return l.World.Machines()[first()].Name
 }
 
 func TestRotateMachineToken(t *testing.T) {

@@ -27,9 +27,7 @@ func followsBlockedChanges(l *lives.Life) {
 	l.Forecast = nil
 	l.Follow("Blocked: "+node, remedy.SkipNode(lives.Demo, node))
 	l.Heal()
-	restore := l.SlowQueries()
 	ended := l.Run("watch", lives.Demo)
-	restore()
 	advice.Look(l.T, advice.Person{
 		Sees:  func() string { return ended.ErrOut },
 		Types: func(words []string) string { return l.Run(words[1:]...).Out },

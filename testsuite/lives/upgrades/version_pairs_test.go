@@ -3,7 +3,6 @@ package upgrades
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/ichor-project/ichor/testsuite/lives"
 )
@@ -17,27 +16,24 @@ func TestDocumentedPairsOfVersions(t *testing.T) {
 		"lowest on 1.14":  {{"v1.14.1", "v1.32.13"}, {"v1.14.1", "v1.33.13"}},
 		"highest on 1.14": {{"v1.14.1", "v1.37.0"}, {"v1.14.1", "v1.37.4"}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				l := lives.NewLife(t, nil)
-				for _, p := range path {
-					text := strings.NewReplacer(lives.TalosVersions[0]+", contract: v1.13", p.talos, lives.KubernetesVersions[0], p.kubernetes, "count: 2",
-						"count: 1").
-						Replace(lives.File{Planes: 1, Max: 1}.String())
-					if a := l.RunWith(text, "apply", "-f", "-", "--yes"); a.Code != 0 {
-						t.Fatalf("%v: exit code %d:\n%s%s", p, a.Code, a.Out, a.ErrOut)
-					}
-					all := l.World.Machines()
-					for _, m := range all {
-						if len(all) != 2 || !m.Ready || m.Talos != p.talos || m.Kubelet != p.kubernetes {
-							t.Fatalf("%v: %s, one of %d, has Talos %s and Kubernetes %s; ready: %t", p, m.Name, len(all), m.Talos, m.Kubelet, m.Ready)
-						}
+		lives.BeforeCreation(t, name, func(l *lives.Life) {
+			for _, p := range path {
+				text := strings.NewReplacer(lives.TalosVersions[0]+", contract: v1.13", p.talos, lives.KubernetesVersions[0], p.kubernetes, "count: 2",
+					"count: 1").
+					Replace(lives.File{Planes: 1, Max: 1}.String())
+				if a := l.RunWith(text, "apply", "-f", "-", "--yes"); a.Code != 0 {
+					l.T.Fatalf("%v: exit code %d:\n%s%s", p, a.Code, a.Out, a.ErrOut)
+				}
+				all := l.World.Machines()
+				for _, m := range all {
+					if len(all) != 2 || !m.Ready || m.Talos != p.talos || m.Kubelet != p.kubernetes {
+						l.T.Fatalf("%v: %s, one of %d, has Talos %s and Kubernetes %s; ready: %t", p, m.Name, len(all), m.Talos, m.Kubelet, m.Ready)
 					}
 				}
-				if broken := l.World.Violations(); len(broken) > 0 {
-					t.Error(broken)
-				}
-			})
+			}
+			if broken := l.World.Violations(); len(broken) > 0 {
+				l.T.Error(broken)
+			}
 		})
 	}
 }

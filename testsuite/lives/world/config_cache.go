@@ -48,14 +48,12 @@ func cached[T any](f func() (T, error), call ...any) (T, error) {
 	return once.(func() (T, error))()
 }
 
-// pair is two results as one.
-type pair[A, B any] struct {
-	a A
-	b B
-}
-
 func cachedPair[A, B any](f func() (A, B, error), call ...any) (A, B, error) {
-	out, err := cached(func() (p pair[A, B], err error) {
+	type pair struct {
+		a A
+		b B
+	}
+	out, err := cached(func() (p pair, err error) {
 		p.a, p.b, err = f()
 		return p, err
 	}, call...)
@@ -105,10 +103,6 @@ func (c *configs) BootstrapImages(config secrets.Value, talos string) (live.Boot
 	return cached(func() (live.BootstrapImages, error) { return c.Configs.BootstrapImages(config, talos) }, "bootstrap images", config, talos)
 }
 
-func (c *configs) InlineManifests(config secrets.Value) (secrets.Value, error) {
-	return cached(func() (secrets.Value, error) { return c.Configs.InlineManifests(config) }, "manifests", config)
-}
-
 func (c *configs) NodeSettings(config secrets.Value) (plan.NodeSettings, error) {
 	return cached(func() (plan.NodeSettings, error) { return c.Configs.NodeSettings(config) }, "settings", config)
 }
@@ -127,8 +121,4 @@ func (c *configs) NeedsReboot(from, to secrets.Value, talos string) (bool, error
 
 func (k kineConfigs) Of(config secrets.Value) (activities.KineSettings, error) {
 	return cached(func() (activities.KineSettings, error) { return k.Kine.Of(config) }, "kine", config)
-}
-
-func (k kineConfigs) Pod(config secrets.Value) (live.SystemPod, error) {
-	return cached(func() (live.SystemPod, error) { return k.Kine.Pod(config) }, "kine's pod", config)
 }
