@@ -8,6 +8,8 @@ import (
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/clients/helm"
 	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/clients/kube/gate"
+	"github.com/ichor-project/ichor/internal/clients/kube/rotation"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -34,12 +36,19 @@ type kubeClient struct {
 	*kube.ControlPlanes
 	*kube.Compatibility
 	*kube.CloudObjects
+	gate.Checker
+	rotation.Credentials
 	helm.Releases
 }
 
 // compose joins the parts of a client.
 func compose(c *kube.Client, releases helm.Releases) kubeClient {
-	return kubeClient{c, c.Manifests, c.NodeObjects, c.Drainer, c.Health, c.ControlPlanes, c.Compatibility, c.CloudObjects, releases}
+	return kubeClient{
+		c, c.Manifests, c.NodeObjects, c.Drainer, c.Health, c.ControlPlanes, c.Compatibility, c.CloudObjects,
+		gate.Checker{API: c},
+		rotation.Credentials{API: c},
+		releases,
+	}
 }
 
 func open(rec cluster.Record, bundle secrets.Value, node string) (helm.Releases, error) {
@@ -58,7 +67,7 @@ func (kubeAdapter) OpenRotation(_ context.Context, rec cluster.Record, bundle se
 	if err != nil {
 		return nil, err
 	}
-	return kube.NewRotation(releases.API)
+	return rotation.New(releases.API)
 }
 
 // OpenKubeconfig implements activities.Kubernetes.

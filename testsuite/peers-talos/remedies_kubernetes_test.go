@@ -23,6 +23,8 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/clients/helm"
 	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/clients/kube/gate"
+	"github.com/ichor-project/ichor/internal/clients/kube/rotation"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
@@ -47,6 +49,8 @@ type realAPI struct {
 	*kube.ControlPlanes
 	*kube.Compatibility
 	*kube.CloudObjects
+	gate.Checker
+	rotation.Credentials
 	helm.Releases
 }
 
@@ -58,7 +62,12 @@ type oneCluster struct {
 
 func (o oneCluster) Open(context.Context, cluster.Record, secrets.Value, string) (activities.KubeAPI, error) {
 	c := o.c
-	return realAPI{c, c.Manifests, c.NodeObjects, c.Drainer, c.Health, c.ControlPlanes, c.Compatibility, c.CloudObjects, helm.Releases{API: c}}, nil
+	return realAPI{
+		c, c.Manifests, c.NodeObjects, c.Drainer, c.Health, c.ControlPlanes, c.Compatibility, c.CloudObjects,
+		gate.Checker{API: c},
+		rotation.Credentials{API: c},
+		helm.Releases{API: c},
+	}, nil
 }
 
 // advisedWithAPI has a real Kubernetes, with one control plane and one worker node.
@@ -167,11 +176,11 @@ func (a advisedWithAPI) budget() {
 {apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: web, namespace: default},
  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}, subjects: [{kind: ServiceAccount, name: default, namespace: default}]}`)
 	a.kubectl("rollout status deployment/web")
-	rotation, err := kube.NewRotation(a.api)
+	clients, err := rotation.New(a.api)
 	a.must(err)
 	since := time.Now().Add(-time.Minute)
 	advice.Follow(a.t, a.person(func() string {
-		_, err := rotation.RestartClients(a.t.Context(), since, cluster.TierOthers)
+		_, err := clients.RestartClients(a.t.Context(), since, cluster.TierOthers)
 		return fmt.Sprint(err)
 	}), "would stop 1 of its pods", remedy.RestartWorkload(remedy.Object{Namespace: "default", Type: "deployment", Name: "web"}))
 	a.kubectl("rollout status deployment/web")

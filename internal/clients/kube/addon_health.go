@@ -44,7 +44,7 @@ func (h *Health) AddonHealth(ctx context.Context, name string, manifest []byte) 
 			continue
 		}
 		if err != nil {
-			return nil, apiError(op, err)
+			return nil, APIError(op, err)
 		}
 		live, err := resource.Get(ctx, obj.GetName(), metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
@@ -54,7 +54,7 @@ func (h *Health) AddonHealth(ctx context.Context, name string, manifest []byte) 
 			continue
 		}
 		if err != nil {
-			return nil, apiError(op, err)
+			return nil, APIError(op, err)
 		}
 		why, selector := unhealthy(live, away)
 		if why == "" {
@@ -63,7 +63,7 @@ func (h *Health) AddonHealth(ctx context.Context, name string, manifest []byte) 
 		if selector != nil {
 			pods, err := h.all.CoreV1().Pods(live.GetNamespace()).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(selector)})
 			if err != nil {
-				return nil, apiError(op, err)
+				return nil, APIError(op, err)
 			}
 			why = strings.TrimSuffix(why+": "+cmp.Or(podProblem(pods.Items), h.refusedPod(ctx, live)), ": ")
 		}

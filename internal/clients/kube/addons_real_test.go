@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // Prune leaves what an install hook has created, although later renderings lack it.
@@ -78,7 +79,7 @@ spec:
 			t.Fatal(err)
 		}
 		if with == ending { // its pod is deleted some time after it
-			eventually(t, "the pod of a Deployment", func() error {
+			kubetest.Eventually(t, "the pod of a Deployment", func() error {
 				pods, err := clientset.CoreV1().Pods(name).List(ctx, metav1.ListOptions{})
 				if err == nil && len(pods.Items) == 0 {
 					err = fault.New(fault.NotYet, "look for pods", "there is none")
@@ -87,7 +88,7 @@ spec:
 			}, fault.NotYet)
 		}
 		if name == "by-hand" {
-			eventually(t, "a pod without a controller", func() error { // its service account comes with the namespace
+			kubetest.Eventually(t, "a pod without a controller", func() error { // its service account comes with the namespace
 				_, err := clientset.CoreV1().Pods(name).Create(ctx, &corev1.Pod{
 					ObjectMeta: metav1.ObjectMeta{Name: "shell"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "c:1"}}},
 				}, metav1.CreateOptions{})
@@ -144,7 +145,7 @@ func healthOfAddons(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 		},
 		{Object: "Thing thing", Problem: "its kind is not served", Command: "kubectl describe thing.absent.example.com thing"},
 	}
-	eventually(t, "the health that the controllers report", func() error {
+	kubetest.Eventually(t, "the health that the controllers report", func() error {
 		got, err := c.Health.AddonHealth(ctx, "healthy", manifest)
 		if err != nil {
 			return err

@@ -157,7 +157,7 @@ func (m *Manifests) applyObject(ctx context.Context, of string, obj *unstructure
 	op := "apply " + describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()) + of
 	resource, err := m.resource(obj)
 	if err != nil {
-		return apiError(op, err)
+		return APIError(op, err)
 	}
 	if err := m.DropEarlierOwners(ctx, obj, manager); err != nil {
 		return err

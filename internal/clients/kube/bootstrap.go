@@ -107,10 +107,10 @@ func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstr
 		out.Change, out.Problem = live.ChangeCreated, notServed(m.mapper, obj)
 		return out, nil
 	case err != nil:
-		return out, apiError(op, err)
+		return out, APIError(op, err)
 	}
 	if err := m.setScope(obj); err != nil {
-		return out, apiError(op, err)
+		return out, APIError(op, err)
 	}
 	out.Namespace = obj.GetNamespace()
 	current, err := resource.Get(ctx, obj.GetName(), metav1.GetOptions{})
@@ -123,7 +123,7 @@ func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstr
 		out.Change = live.ChangeAbsent
 		return out, nil
 	case err != nil && !apierrors.IsNotFound(err):
-		return out, apiError(op, err)
+		return out, APIError(op, err)
 	case owner != "" && owner != inventoryName:
 		out.Change = live.ChangeForeign
 		return out, nil
@@ -144,7 +144,7 @@ func (m *Manifests) applyRendered(
 		out.Change = live.ChangeCreated
 		return out, nil
 	case err != nil && inInventory: // it would not be created again after a deletion
-		return out, asNotYet(apiError(op, err), op)
+		return out, asNotYet(APIError(op, err), op)
 	case err != nil:
 		return out, asNotYet(m.refusal(ctx, op, resource, obj, err), op)
 	}
@@ -154,7 +154,7 @@ func (m *Manifests) applyRendered(
 		return out, nil
 	}
 	_, err = resource.Apply(ctx, obj.GetName(), obj, metav1.ApplyOptions{FieldManager: BootstrapManager, Force: true})
-	return out, asNotYet(apiError(op, err), op)
+	return out, asNotYet(APIError(op, err), op)
 }
 
 // setScope puts an object where its kind belongs: manifests may name a namespace for

@@ -32,7 +32,7 @@ func (m *Manifests) inventory(ctx context.Context) (map[ObjectKey]bool, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, apiError("read the inventory of bootstrap manifests", err)
+		return nil, APIError("read the inventory of bootstrap manifests", err)
 	}
 	out := make(map[ObjectKey]bool, len(cm.Data))
 	for entry := range cm.Data {
@@ -105,7 +105,7 @@ func (m *Manifests) find(ctx context.Context, key ObjectKey) (*unstructured.Unst
 		return nil, nil
 	}
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, APIError(op, err)
 	}
 	var resource dynamic.ResourceInterface = m.dynamic.Resource(mapping.Resource)
 	if mapping.Scope.Name() == meta.RESTScopeNameNamespace {
@@ -115,5 +115,5 @@ func (m *Manifests) find(ctx context.Context, key ObjectKey) (*unstructured.Unst
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
-	return live, apiError(op, err)
+	return live, APIError(op, err)
 }

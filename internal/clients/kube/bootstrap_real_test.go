@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 const bootCanary = "s3cr3t-b00t"
@@ -219,7 +220,7 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 	if err := c.Health.RolledOut(ctx, live.WorkloadRef{Kind: "Deployment", Namespace: "kube-system", Name: "boot-dns"}); fault.KindOf(err) != fault.NotYet {
 		t.Errorf("rolled out: %v", err)
 	}
-	eventually(t, "the DaemonSet is seen", func() error {
+	kubetest.Eventually(t, "the DaemonSet is seen", func() error {
 		return c.Health.RolledOut(ctx, live.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-flannel"})
 	}, fault.NotYet)
 	for _, kind := range []string{"Deployment", "DaemonSet", "Job"} {

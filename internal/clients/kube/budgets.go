@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -31,7 +32,7 @@ func (dr *Drainer) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error)
 	const op = "list pod disruption budgets"
 	list, err := dr.all.PolicyV1().PodDisruptionBudgets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, APIError(op, err)
 	}
 	byNamespace := map[string][]policyv1.PodDisruptionBudget{}
 	for _, b := range list.Items {
@@ -41,7 +42,7 @@ func (dr *Drainer) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error)
 	for namespace, budgets := range byNamespace {
 		pods, err := dr.all.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
-			return nil, apiError("list pods of namespace "+namespace, err)
+			return nil, APIError("list pods of namespace "+namespace, err)
 		}
 		workloads := &workloads{apps: dr.all.AppsV1(), namespace: namespace, seen: map[types.UID]workload{}}
 		for i := range budgets {
@@ -53,7 +54,7 @@ func (dr *Drainer) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error)
 			if reason == "" {
 				continue
 			}
-			nodes, err := workloads.heldNodes(ctx, slices.DeleteFunc(matching(b, pods.Items), func(p *corev1.Pod) bool { return exempts(b, p) }), b)
+			nodes, err := workloads.heldNodes(ctx, slices.DeleteFunc(PodsOfBudget(b, pods.Items), func(p *corev1.Pod) bool { return exempts(b, p) }), b)
 			if err != nil {
 				return nil, err
 			}
@@ -162,8 +163,8 @@ func budgetRule(b *policyv1.PodDisruptionBudget) string {
 	}
 }
 
-// matching returns the pods that count for a budget.
-func matching(b *policyv1.PodDisruptionBudget, pods []corev1.Pod) []*corev1.Pod {
+// PodsOfBudget returns the pods that count for a budget.
+func PodsOfBudget(b *policyv1.PodDisruptionBudget, pods []corev1.Pod) []*corev1.Pod {
 	selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
 	if err != nil {
 		return nil // the API server validates selectors
@@ -181,7 +182,7 @@ func matching(b *policyv1.PodDisruptionBudget, pods []corev1.Pod) []*corev1.Pod 
 func sharedPods(ctx context.Context, budgets []policyv1.PodDisruptionBudget, pods []corev1.Pod, w *workloads) ([]plan.StuckBudget, error) {
 	owners := map[*corev1.Pod][]int{}
 	for i := range budgets {
-		for _, p := range matching(&budgets[i], pods) {
+		for _, p := range PodsOfBudget(&budgets[i], pods) {
 			owners[p] = append(owners[p], i)
 		}
 	}
@@ -252,7 +253,7 @@ func (w *workloads) heldNodes(ctx context.Context, pods []*corev1.Pod, budgets .
 func (w *workloads) intendedPods(ctx context.Context, b *policyv1.PodDisruptionBudget, pods []corev1.Pod) (int32, error) {
 	var total int32
 	counted := map[types.UID]bool{}
-	for _, p := range matching(b, pods) {
+	for _, p := range PodsOfBudget(b, pods) {
 		owner := metav1.GetControllerOf(p)
 		if owner == nil {
 			total++
@@ -280,33 +281,25 @@ func (w *workloads) of(ctx context.Context, owner *metav1.OwnerReference) (workl
 	case "StatefulSet":
 		set, e := w.apps.StatefulSets(w.namespace).Get(ctx, owner.Name, metav1.GetOptions{})
 		if err = e; err == nil {
-			out.replicas, out.plain, out.labels = replicasOf(set.Spec.Replicas), len(set.OwnerReferences) == 0, set.Spec.Template.Labels
+			out.replicas, out.plain, out.labels = ptr.Deref(set.Spec.Replicas, 1), len(set.OwnerReferences) == 0, set.Spec.Template.Labels
 		}
 	case "ReplicaSet":
 		set, e := w.apps.ReplicaSets(w.namespace).Get(ctx, owner.Name, metav1.GetOptions{})
 		if err = e; err != nil {
 			break
 		}
-		out.replicas, out.plain, out.labels = replicasOf(set.Spec.Replicas), len(set.OwnerReferences) == 0, set.Spec.Template.Labels
+		out.replicas, out.plain, out.labels = ptr.Deref(set.Spec.Replicas, 1), len(set.OwnerReferences) == 0, set.Spec.Template.Labels
 		// During a rollout a Deployment has several sets.
 		if above := metav1.GetControllerOf(set); above != nil && above.Kind == "Deployment" {
 			deployment, e := w.apps.Deployments(w.namespace).Get(ctx, above.Name, metav1.GetOptions{})
 			if err = e; err == nil {
-				out.uid, out.replicas, out.plain = above.UID, replicasOf(deployment.Spec.Replicas), len(deployment.OwnerReferences) == 0
+				out.uid, out.replicas, out.plain = above.UID, ptr.Deref(deployment.Spec.Replicas, 1), len(deployment.OwnerReferences) == 0
 			}
 		}
 	}
 	if err != nil && !apierrors.IsNotFound(err) {
-		return out, apiError("read "+describe(owner.Kind, w.namespace, owner.Name), err)
+		return out, APIError("read "+describe(owner.Kind, w.namespace, owner.Name), err)
 	}
 	w.seen[owner.UID] = out
 	return out, nil
-}
-
-// replicasOf is a number of replicas; the API's default is one.
-func replicasOf(replicas *int32) int32 {
-	if replicas == nil {
-		return 1
-	}
-	return *replicas
 }

@@ -90,7 +90,7 @@ func (o *ClusterObjects) Get(ctx context.Context, name string) (*ClusterObject, 
 	defer cancel()
 	raw, err := o.objects.Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, APIError(op, err)
 	}
 	return clusterObject(op, raw)
 }
@@ -114,7 +114,7 @@ func (o *ClusterObjects) DefinitionEnds(ctx context.Context) (bool, error) {
 	defer cancel()
 	var list metav1.APIResourceList
 	if err := o.discovery.Get().AbsPath("/apis", cluster.APIVersion).Do(ctx).Into(&list); err != nil {
-		return false, apiError("discover "+cluster.APIVersion, err)
+		return false, APIError("discover "+cluster.APIVersion, err)
 	}
 	creates := func(r metav1.APIResource) bool { return r.Name == "clusters" && slices.Contains(r.Verbs, "create") }
 	return !slices.ContainsFunc(list.APIResources, creates), nil
@@ -141,7 +141,7 @@ func (o *ClusterObjects) patch(ctx context.Context, of *ClusterObject, change an
 	defer cancel()
 	raw, err := o.objects.Patch(ctx, of.Name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager}, subresource...)
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, APIError(op, err)
 	}
 	return clusterObject(op, raw)
 }
@@ -179,5 +179,5 @@ func (o *ClusterObjects) Emit(ctx context.Context, of *ClusterObject, key string
 	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		return &fault.Error{Kind: fault.Unauthorized, Reason: fault.NamespaceDeleted, Op: op, Message: "its namespace is being deleted"}
 	}
-	return apiError(op, err)
+	return APIError(op, err)
 }

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -24,7 +25,7 @@ func (h *Health) StaticPod(ctx context.Context, node, component string) (live.St
 	op := "read the " + component + " of node " + node
 	p, err := h.all.CoreV1().Pods(metav1.NamespaceSystem).Get(ctx, component+"-"+node, metav1.GetOptions{})
 	if err != nil {
-		return live.StaticPod{}, apiError(op, err)
+		return live.StaticPod{}, APIError(op, err)
 	}
 	if _, mirror := p.Annotations[corev1.MirrorPodAnnotationKey]; !mirror || p.Spec.NodeName != node || len(p.Spec.Containers) == 0 {
 		return live.StaticPod{}, fault.New(fault.NotFound, op, "the pod of that name is not a static pod of the node")
@@ -60,10 +61,10 @@ func (c *Compatibility) AutoscalerVersion(ctx context.Context) (string, error) {
 	var lowest *cluster.Version
 	list, err := c.all.AppsV1().Deployments(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return "", apiError("find a cluster autoscaler", err)
+		return "", APIError("find a cluster autoscaler", err)
 	}
 	for _, d := range list.Items {
-		if replicasOf(d.Spec.Replicas) == 0 {
+		if ptr.Deref(d.Spec.Replicas, 1) == 0 {
 			continue
 		}
 		for _, container := range d.Spec.Template.Spec.Containers {

@@ -38,9 +38,9 @@ func (c *Client) updateAffinities(ctx context.Context, security *cluster.PodSecu
 	if err != nil {
 		return nil, nil, err
 	}
-	all, err := c.all.AppsV1().DaemonSets("").List(ctx, metav1.ListOptions{FieldSelector: "metadata.namespace!=" + metav1.NamespaceSystem})
+	all, err := c.Clientset.AppsV1().DaemonSets("").List(ctx, metav1.ListOptions{FieldSelector: "metadata.namespace!=" + metav1.NamespaceSystem})
 	if err != nil {
-		return nil, nil, apiError("list DaemonSets", err)
+		return nil, nil, APIError("list DaemonSets", err)
 	}
 	var options metav1.UpdateOptions
 	if dryRun {
@@ -52,7 +52,7 @@ func (c *Client) updateAffinities(ctx context.Context, security *cluster.PodSecu
 		if !setElsewhere(pod, wanted) {
 			continue
 		}
-		stored, err := c.all.AppsV1().DaemonSets(set.Namespace).Update(ctx, &set, options)
+		stored, err := c.Clientset.AppsV1().DaemonSets(set.Namespace).Update(ctx, &set, options)
 		raced := apierrors.IsConflict(err) || err == nil && !wanted && setElsewhere(&stored.Spec.Template.Spec, false)
 		switch {
 		case apierrors.IsNotFound(err):
@@ -61,7 +61,7 @@ func (c *Client) updateAffinities(ctx context.Context, security *cluster.PodSecu
 		case raced || err == nil:
 			changed = append(changed, set.Namespace+"/"+set.Name)
 		default:
-			refused = append(refused, apiError(op, err).Error())
+			refused = append(refused, APIError(op, err).Error())
 		}
 	}
 	return changed, refused, nil

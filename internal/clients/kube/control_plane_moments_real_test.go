@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // killer ends an attempt at one of its moments, of which each write has one before its effect and one after it.
@@ -86,7 +87,7 @@ func isolatesAtEveryMoment(t *testing.T, kubeconfig secrets.Value, clientset kub
 
 	attempt := func(namespaces string, moment int) (killed bool, _ error) {
 		k := &killer{left: moment}
-		c, err := kube.New(kubeconfig, kube.Options{Timeout: patience, Wrap: func(next http.RoundTripper) http.RoundTripper { k.next = next; return k }})
+		c, err := kube.New(kubeconfig, kube.Options{Timeout: kubetest.Patience, Wrap: func(next http.RoundTripper) http.RoundTripper { k.next = next; return k }})
 		if err != nil {
 			return false, err
 		}
@@ -96,7 +97,7 @@ func isolatesAtEveryMoment(t *testing.T, kubeconfig secrets.Value, clientset kub
 		a := s.Activities().Manifests
 		a.Kube.Kube, a.Timing.Poll = realAPI{c, fixtureAPI{fixture.Kube{Cluster: s}}}, 100*time.Millisecond
 		err = fixture.Execute(t, nil, func(ctx context.Context) error {
-			ctx, k.kill = context.WithTimeout(ctx, patience)
+			ctx, k.kill = context.WithTimeout(ctx, kubetest.Patience)
 			defer k.kill()
 			out, err := a.IsolatePods(ctx, in)
 			if err == nil && len(out.Misplaced) > 0 {

@@ -48,9 +48,9 @@ func (c *Client) applyControlPlanePolicies(ctx context.Context, security *cluste
 		case meta.IsNoMatchError(err):
 			mutates, err = false, nil
 		case err != nil:
-			err = apiError(op, err)
+			err = APIError(op, err)
 		case security == nil:
-			err = apiError(op, deleteNamed(ctx, c.Manifests, obj))
+			err = APIError(op, deleteNamed(ctx, c.Manifests, obj))
 		case mutates || strings.HasPrefix(obj.GetKind(), "Validating"):
 			err = c.Manifests.ApplyObject(ctx, obj, FieldManager)
 		}
@@ -90,9 +90,9 @@ func (c *Client) namespacesOf(ctx context.Context, selector *metav1.LabelSelecto
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, op, err)
 	}
-	all, err := c.all.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})
+	all, err := c.Clientset.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, APIError(op, err)
 	}
 	for _, n := range all.Items {
 		if matches.Matches(labels.Set(n.Labels)) {
@@ -134,6 +134,6 @@ func (c *Client) leavesProbeAlone(ctx context.Context) bool {
 	probe.Spec.Template.Spec = corev1.PodSpec{
 		Containers: []corev1.Container{{Name: "probe", Image: "probe"}}, Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
 	}
-	probe, err := c.all.AppsV1().DaemonSets(corev1.NamespaceNodeLease).Create(ctx, probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	probe, err := c.Clientset.AppsV1().DaemonSets(corev1.NamespaceNodeLease).Create(ctx, probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	return err == nil && probe.Spec.Template.Spec.Affinity == nil
 }

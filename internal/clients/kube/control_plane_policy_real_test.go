@@ -20,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 const tenants = `{apiVersion: v1, kind: Node, metadata: {name: reserved, labels: {node-role.kubernetes.io/control-plane: ""}}}
@@ -64,7 +65,7 @@ func reservesControlPlanes(t *testing.T, c *kube.Client, clientset kubernetes.In
 
 	reserve := func(security *cluster.PodSecurity) {
 		t.Helper()
-		eventually(t, "the policy", func() error {
+		kubetest.Eventually(t, "the policy", func() error {
 			refused, err := c.PlaceDaemonSets(ctx, security)
 			if len(refused) > 0 {
 				t.Error(refused)
@@ -82,7 +83,7 @@ func reservesControlPlanes(t *testing.T, c *kube.Client, clientset kubernetes.In
 	}
 	awaitRefusal := func(want bool) {
 		t.Helper()
-		eventually(t, "the validating policy", func() error {
+		kubetest.Eventually(t, "the validating policy", func() error {
 			if err := place("tenant", "nodeName: reserved"); apierrors.IsForbidden(err) != want {
 				return fault.New(fault.NotYet, "place a pod", "%v", err)
 			}

@@ -71,7 +71,7 @@ func (o *CloudObjects) balancers(ctx context.Context, idAnnotation string) ([]cl
 		out = append(out, b)
 	})
 	if err != nil {
-		return nil, apiError("list Services", err)
+		return nil, APIError("list Services", err)
 	}
 	// Most Ingresses and Gateways only repeat the host of their controller's Service.
 	add := func(kind string, of metav1.ObjectMeta, host string) {
@@ -85,7 +85,7 @@ func (o *CloudObjects) balancers(ctx context.Context, idAnnotation string) ([]cl
 		}
 	})
 	if err != nil {
-		return nil, apiError("list Ingresses", err)
+		return nil, APIError("list Ingresses", err)
 	}
 	err = eachObject(ctx, o.dynamic, schema.GroupVersionResource{Group: "gateway.networking.k8s.io", Version: "v1", Resource: "gateways"}, func(g *gateway) {
 		for _, a := range g.Status.Addresses {
@@ -95,7 +95,7 @@ func (o *CloudObjects) balancers(ctx context.Context, idAnnotation string) ([]cl
 		}
 	})
 	if err != nil && !apierrors.IsNotFound(err) { // without the Gateway API
-		return nil, apiError("list Gateways", err)
+		return nil, APIError("list Gateways", err)
 	}
 	return out, nil
 }
@@ -128,7 +128,7 @@ func (o *CloudObjects) driverVolumes(ctx context.Context, of cluster.Controllers
 	for i, v := range out {
 		out[i].Provisioned = v.Provisioned && users[v.Handle] == 1
 	}
-	return out, apiError("list PersistentVolumes", err)
+	return out, APIError("list PersistentVolumes", err)
 }
 
 // eachObject calls f for the objects of a resource in all namespaces, page by page.

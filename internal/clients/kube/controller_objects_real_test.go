@@ -19,6 +19,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 var testControllers = cluster.Controllers{VolumeDriver: "csi.example.com", BalancerID: "example.com/id"}
@@ -65,7 +66,7 @@ status: {addresses: [{type: IPAddress, value: 192.0.2.1}, {type: Hostname, value
 func awaitMade(t *testing.T, f func(context.Context) error) {
 	t.Helper()
 	var last error
-	if wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, patience, true, func(ctx context.Context) (bool, error) {
+	if wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, kubetest.Patience, true, func(ctx context.Context) (bool, error) {
 		last = f(ctx)
 		return last == nil, nil
 	}) != nil {
@@ -149,7 +150,7 @@ func madeVolumes(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		}, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, patience, true, func(ctx context.Context) (bool, error) {
+		if err := wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, kubetest.Patience, true, func(ctx context.Context) (bool, error) {
 			now, err := volumes.Get(ctx, v.name, metav1.GetOptions{})
 			return err == nil && now.Status.Phase == corev1.VolumeBound, err
 		}); err != nil {

@@ -63,7 +63,7 @@ func (o *NodeObjects) cordon(ctx context.Context, id live.NodeID, value func(*co
 		return "", fault.Wrap(fault.Internal, op, err)
 	}
 	_, err = o.core.Nodes().Patch(ctx, id.Name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
-	return string(n.UID), apiError(op, err)
+	return string(n.UID), APIError(op, err)
 }
 
 // UncordonNode undoes CordonForRemoval, and nothing else: a node that was cordoned before stays so. Safe to repeat. Error: NotFound.

@@ -59,7 +59,7 @@ func (m *Manifests) diffObject(ctx context.Context, of string, obj *unstructured
 		return out, nil
 	}
 	if err != nil {
-		return out, apiError(op, err)
+		return out, APIError(op, err)
 	}
 	current, then, err := dryRunApply(ctx, resource, obj, manager, true)
 	var removed, kept []string

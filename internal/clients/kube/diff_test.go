@@ -7,12 +7,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"pgregory.net/rapid"
 	"sigs.k8s.io/yaml"
 )
-
-var emptyObject = unstructured.Unstructured{Object: map[string]any{}}
 
 func TestCompare(t *testing.T) {
 	for _, tc := range []struct {

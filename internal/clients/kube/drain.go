@@ -117,7 +117,7 @@ func (dr *Drainer) podsOf(ctx context.Context, id live.NodeID) (*corev1.Node, []
 		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", id.Name).String(),
 	})
 	if err != nil {
-		return nil, nil, apiError(op, err)
+		return nil, nil, APIError(op, err)
 	}
 	return n, slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return p.Spec.NodeName != id.Name }), nil
 }
@@ -147,7 +147,7 @@ func (dr *Drainer) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster
 		calls.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			left[i].Why, failed[i] = evict(ctx, dr.all, &pods[i], opts)
+			left[i].Why, failed[i] = Evict(ctx, dr.all, &pods[i], opts)
 			left[i].Budget = budgetIn(left[i].Why)
 		})
 	}
@@ -215,9 +215,9 @@ func staysOnNode(p *corev1.Pod) bool {
 	return owner != nil && owner.Kind == "DaemonSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String()
 }
 
-// evict asks for the eviction of one pod and says why it is still there; "" when
+// Evict asks for the eviction of one pod and says why it is still there; "" when
 // it is not.
-func evict(ctx context.Context, all kubernetes.Interface, p *corev1.Pod, opts cluster.DrainOptions) (why string, err error) {
+func Evict(ctx context.Context, all kubernetes.Interface, p *corev1.Pod, opts cluster.DrainOptions) (why string, err error) {
 	if p.DeletionTimestamp != nil && !endsSooner(p, opts) {
 		return isEnding, nil
 	}
@@ -250,7 +250,7 @@ func evict(ctx context.Context, all kubernetes.Interface, p *corev1.Pod, opts cl
 			return s.Message, nil
 		}
 	}
-	refused := apiError(op, err)
+	refused := APIError(op, err)
 	if fault.Is(refused, fault.Invalid) { // by a webhook, which may think otherwise later
 		return "may not be evicted: " + refused.Error(), nil
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // How a drain ends.
@@ -186,7 +187,7 @@ func (l *lot) byKubectl(opts cluster.DrainOptions, held func() bool) string {
 	defer cancel()
 	helper := &drain.Helper{
 		Ctx: ctx, Client: l.api, Force: opts.Force, DeleteEmptyDirData: opts.DeleteEmptyDir, GracePeriodSeconds: opts.GraceSeconds,
-		IgnoreAllDaemonSets: true, Timeout: patience, EvictErrorRetryDelay: 200 * time.Millisecond, Out: io.Discard,
+		IgnoreAllDaemonSets: true, Timeout: kubetest.Patience, EvictErrorRetryDelay: 200 * time.Millisecond, Out: io.Discard,
 		ErrOut: onWrite(func() {
 			if held() {
 				cancel()
@@ -210,11 +211,11 @@ func (l *lot) byKubectl(opts cluster.DrainOptions, held func() bool) string {
 func (l *lot) byIchor(c *kube.Client, d live.Drain, held func() bool) (end string) {
 	ctx := l.t.Context()
 	if d.Final {
-		eventually(l.t, "cordon", func() error { _, err := c.NodeObjects.CordonNode(ctx, d.Node); return err }, fault.Conflict)
+		kubetest.Eventually(l.t, "cordon", func() error { _, err := c.NodeObjects.CordonNode(ctx, d.Node); return err }, fault.Conflict)
 	} else {
 		l.must(c.NodeObjects.HoldNode(ctx, l.name, "upgrade", true))
 	}
-	eventually(l.t, "drain", func() error {
+	kubetest.Eventually(l.t, "drain", func() error {
 		left, err := c.Drainer.DrainRound(ctx, d)
 		switch {
 		case fault.Is(err, fault.Invalid):
@@ -238,7 +239,7 @@ func (l *lot) wantSuccessorsToStay(c *kube.Client, d live.Drain, apps []string) 
 	if len(apps) == 0 {
 		return
 	}
-	eventually(l.t, "pods come back", func() error {
+	kubetest.Eventually(l.t, "pods come back", func() error {
 		for _, app := range apps {
 			if !slices.ContainsFunc(l.pods(), func(p corev1.Pod) bool { return p.Labels["app"] == app && p.DeletionTimestamp == nil }) {
 				return fault.New(fault.NotYet, "pods", "none of %s", app)

@@ -30,7 +30,7 @@ func (dr *Drainer) selectPods(ctx context.Context, d live.Drain, pods []corev1.P
 	}
 	list, refusals := helper.GetPodsForDeletion(d.Node.Name)
 	if view.failed != nil {
-		return nil, nil, apiError(op, view.failed)
+		return nil, nil, APIError(op, view.failed)
 	}
 	if len(refusals) > 0 && (!d.Final || list == nil) {
 		reasons := make([]string, 0, len(refusals))

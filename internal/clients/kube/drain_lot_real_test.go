@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // lotLabel is on the nodes and pods of a lot. As a taint it keeps other pods off these nodes.
@@ -152,7 +153,7 @@ func (l *lot) pods() []corev1.Pod {
 
 // settle waits until all pods have started and the budgets have counted them.
 func (l *lot) settle() {
-	eventually(l.t, "pods and budgets of "+l.name, func() error {
+	kubetest.Eventually(l.t, "pods and budgets of "+l.name, func() error {
 		for _, p := range l.pods() {
 			if p.Status.Phase != corev1.PodPending {
 				l.found[p.UID] = p.Labels["app"]

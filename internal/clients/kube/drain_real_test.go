@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // drains empties a node of a real API, where nothing but the API itself judges
@@ -44,7 +45,7 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 				Volumes: []corev1.Volume{{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 			},
 		}
-		eventually(t, "create pod "+name, func() error {
+		kubetest.Eventually(t, "create pod "+name, func() error {
 			_, err := clientset.CoreV1().Pods("default").Create(ctx, pod, metav1.CreateOptions{})
 			if err != nil && strings.Contains(err.Error(), "serviceaccount") {
 				return fault.Wrap(fault.NotYet, "create pod", err)
@@ -63,7 +64,7 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	}
 
 	for range 2 { // controllers change a new node meanwhile
-		eventually(t, "cordon", func() error { _, err := c.NodeObjects.CordonNode(ctx, live.NodeID{Name: node}); return err }, fault.Conflict)
+		kubetest.Eventually(t, "cordon", func() error { _, err := c.NodeObjects.CordonNode(ctx, live.NodeID{Name: node}); return err }, fault.Conflict)
 	}
 	n, err := clientset.CoreV1().Nodes().Get(ctx, node, metav1.GetOptions{})
 	if err != nil {
@@ -101,7 +102,7 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	}
 	// The disruption controller may not have seen the budget at first; until
 	// then the API refuses, too, but without saying why.
-	eventually(t, "the budget is judged", func() error {
+	kubetest.Eventually(t, "the budget is judged", func() error {
 		left := remaining("app", "bare", "guarded")
 		if left[0].Why != "is terminating" || !strings.Contains(left[1].Why, "no controller") {
 			t.Fatalf("%+v", left)
@@ -117,7 +118,7 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	if err := clientset.PolicyV1().PodDisruptionBudgets("default").Delete(ctx, "guard", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the budget is gone", func() error {
+	kubetest.Eventually(t, "the budget is gone", func() error {
 		if left := remaining("guarded"); left[0].Why != "is terminating" {
 			return fault.New(fault.NotYet, "evict", "%s", left[0].Why)
 		}

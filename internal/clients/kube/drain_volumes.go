@@ -15,7 +15,7 @@ func (dr *Drainer) leftVolumes(ctx context.Context, n *corev1.Node, pods []corev
 	// The API cannot select them by node, so they are read from its cache.
 	list, err := dr.all.StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil && !apierrors.IsForbidden(err) {
-		return nil, apiError("list volume attachments", err)
+		return nil, APIError("list volume attachments", err)
 	}
 	var left []string
 	if err == nil {
@@ -61,7 +61,7 @@ func (dr *Drainer) volumesOf(ctx context.Context, p *corev1.Pod) ([]string, erro
 		}
 		names, err := dr.volumeOfClaim(ctx, p.Namespace, name)
 		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) {
-			return nil, apiError("read the volume of "+describe("claim", p.Namespace, name), err)
+			return nil, APIError("read the volume of "+describe("claim", p.Namespace, name), err)
 		}
 		out = append(out, names...)
 	}

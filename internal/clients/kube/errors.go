@@ -20,9 +20,9 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
-// apiError maps an error of client-go to a fault. All calls of this package may
+// APIError maps an error of client-go to a fault. All calls of this package and of those below it may
 // be repeated, so an unknown outcome is Unavailable.
-func apiError(op string, err error) error {
+func APIError(op string, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // heldClass is an API with one object that Ichor has applied, and that a finalizer holds for some time after its deletion.
@@ -52,7 +53,7 @@ func TestPruneWaitsForFinalizers(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			api := &heldClass{holds: holds}
-			c, err := New(configFor("http://127.0.0.1:1"), Options{Wrap: func(http.RoundTripper) http.RoundTripper { return api }})
+			c, err := New(kubetest.Kubeconfig("http://127.0.0.1:1"), Options{Wrap: func(http.RoundTripper) http.RoundTripper { return api }})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -11,7 +11,7 @@ import (
 
 // ToRESTConfig and the next three methods make a client the RESTClientGetter of Helm, whose watches need no timeout.
 func (c *Client) ToRESTConfig() (*rest.Config, error) {
-	out := rest.CopyConfig(c.config)
+	out := rest.CopyConfig(c.Config)
 	out.Timeout = 0
 	return out, nil
 }
@@ -28,11 +28,11 @@ func (c *Client) ToRESTMapper() (meta.RESTMapper, error) { return c.Manifests.ma
 func (*Client) ToRawKubeConfigLoader() clientcmd.ClientConfig { return &clientcmd.DirectClientConfig{} }
 
 // Leases returns the client for Leases.
-func (c *Client) Leases() coordinationv1.LeasesGetter { return c.all.CoordinationV1() }
+func (c *Client) Leases() coordinationv1.LeasesGetter { return c.Clientset.CoordinationV1() }
 
 // Secrets returns the client for the Secrets of a namespace.
 func (c *Client) Secrets(namespace string) typedcorev1.SecretInterface {
-	return c.all.CoreV1().Secrets(namespace)
+	return c.Clientset.CoreV1().Secrets(namespace)
 }
 
 // ServesAllGroups reports whether the API has named the kinds of each of its groups. Only then a kind that it lacks does not exist.

@@ -146,7 +146,7 @@ func (o *NodeObjects) changeNode(ctx context.Context, op, name string, decide fu
 	for range holdAttempts {
 		n, err := o.core.Nodes().Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
-			return apiError(op, err)
+			return APIError(op, err)
 		}
 		change, err := decide(n)
 		if err != nil || change == nil {
@@ -173,7 +173,7 @@ func (o *NodeObjects) changeNode(ctx context.Context, op, name string, decide fu
 		}
 		_, err = o.core.Nodes().Patch(ctx, name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
 		if !apierrors.IsConflict(err) {
-			return apiError(op, err)
+			return APIError(op, err)
 		}
 	}
 	return fault.New(fault.Unavailable, op, "the update of the node conflicted with another change %d times", holdAttempts)

@@ -1,6 +1,7 @@
 // Package kube is what Ichor does in a cluster through its Kubernetes API: create secrets, apply
 // and compare manifests, look at nodes, hold, drain and remove them, and find what stands in the way of
-// another version. Each call asks once; package activities repeats and waits.
+// another version. Each call asks once; package activities repeats and waits. The packages gate
+// and rotation below it keep the same rules.
 //
 // Every call may be repeated: applying, patching and deleting the same thing
 // twice ends in the same state. Therefore an answer that got lost is Unavailable
@@ -10,12 +11,15 @@ package kube
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
@@ -59,9 +63,12 @@ type Client struct {
 	CloudObjects  *CloudObjects
 	ControlPlanes *ControlPlanes
 
-	all       kubernetes.Interface
-	rest      rest.Interface
-	config    *rest.Config
+	// The connection itself, for the packages below this one. Transport authenticates requests whose answers are not those of Kubernetes.
+	Clientset kubernetes.Interface
+	Dynamic   dynamic.Interface
+	Config    *rest.Config
+	Transport http.RoundTripper
+
 	discovery discovery.CachedDiscoveryInterface
 }
 
@@ -118,7 +125,7 @@ func open(cfg *rest.Config, opts Options, invalid error) (*Client, error) {
 			return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(opts.Node, port))
 		}
 	}
-	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return noRetries{next} })
+	cfg.Wrap(NoRetries)
 	cfg.Wrap(opts.Wrap)
 	h, err := rest.HTTPClientFor(cfg)
 	if err != nil {
@@ -143,18 +150,20 @@ func open(cfg *rest.Config, opts Options, invalid error) (*Client, error) {
 		Manifests:     manifests,
 		NodeObjects:   nodes,
 		Drainer:       &Drainer{all: all, nodes: nodes, now: time.Now},
-		Health:        &Health{all: all, nodes: nodes, manifests: manifests, transport: h.Transport},
+		Health:        &Health{all: all, nodes: nodes, manifests: manifests},
 		Compatibility: &Compatibility{all: all, rest: disc.RESTClient(), config: cfg},
 		CloudObjects:  &CloudObjects{dynamic: dyn},
 		ControlPlanes: &ControlPlanes{api: all.CoordinationV1()},
 
-		all: all, rest: disc.RESTClient(), config: cfg, discovery: cached,
+		Clientset: all, Dynamic: dyn, Config: cfg, Transport: h.Transport, discovery: cached,
 	}, nil
 }
 
-// noRetries keeps client-go from repeating refused requests by itself, which it does up to ten times when an
+// NoRetries keeps client-go from repeating refused requests by itself, which it does up to ten times when an
 // answer has the header Retry-After. The caller decides about repetitions. How long to wait is also in the
 // body of the API's answers.
+func NoRetries(next http.RoundTripper) http.RoundTripper { return noRetries{next} }
+
 type noRetries struct{ next http.RoundTripper }
 
 // WrappedRoundTripper lets client-go close the connections.
@@ -174,7 +183,7 @@ func (o noRetries) RoundTrip(req *http.Request) (*http.Response, error) {
 func (c *Client) Ready(ctx context.Context) error {
 	const op = "check the Kubernetes API"
 	var status int
-	res := c.rest.Get().AbsPath("/readyz").Param("verbose", "").Do(ctx).StatusCode(&status)
+	res := c.Clientset.Discovery().RESTClient().Get().AbsPath("/readyz").Param("verbose", "").Do(ctx).StatusCode(&status)
 	body, err := res.Raw()
 	if err == nil {
 		return nil
@@ -185,7 +194,7 @@ func (c *Client) Ready(ctx context.Context) error {
 	if status == http.StatusInternalServerError {
 		return fault.New(fault.NotYet, op, "not ready")
 	}
-	return apiError(op, err)
+	return APIError(op, err)
 }
 
 // failedChecks reads the lines "[-]name failed: …" of a verbose /readyz.
@@ -199,4 +208,13 @@ func failedChecks(body string) []string {
 	}
 	slices.Sort(out)
 	return out
+}
+
+// TouchAPIEndpoints changes an annotation of the EndpointSlice of the Service kubernetes, so that each kube-proxy writes the
+// rules of that Service again. Errors: NotFound if the API servers publish no endpoints.
+func (c *Client) TouchAPIEndpoints(ctx context.Context) error {
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"ichor.dev/touched-at":%q}}}`, time.Now().UTC().Format(time.RFC3339Nano))
+	_, err := c.Clientset.DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).
+		Patch(ctx, "kubernetes", types.MergePatchType, patch, metav1.PatchOptions{FieldManager: FieldManager})
+	return APIError("annotate EndpointSlice default/kubernetes", err)
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
-	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -21,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -29,23 +29,11 @@ const canary = "s3cr3t-c4n4ry"
 // against makes a client of a server that always answers the same.
 func against(t *testing.T, handler http.HandlerFunc) *Client {
 	t.Helper()
-	s := httptest.NewServer(handler)
-	c, err := New(configFor(s.URL), Options{Timeout: 3 * time.Minute})
+	c, err := New(kubetest.Serve(t, handler), Options{Timeout: 3 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(s.Close)
 	return c
-}
-
-func configFor(server string) secrets.Value {
-	return secrets.NewValue(fmt.Appendf(nil, `apiVersion: v1
-kind: Config
-clusters: [{name: c, cluster: {server: %q}}]
-users: [{name: u, user: {token: x}}]
-contexts: [{name: c, context: {cluster: c, user: u}}]
-current-context: c
-`, server))
 }
 
 // A client of one control plane connects to it, and checks its certificate for the endpoint.
@@ -66,7 +54,7 @@ func TestClientOfANode(t *testing.T) {
 	s.StartTLS() // its certificate is for 127.0.0.1
 	defer s.Close()
 	authority := base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))
-	config := strings.Replace(configFor("https://127.0.0.1:"+port).RevealString(), "cluster: {", "cluster: {certificate-authority-data: "+authority+", ", 1)
+	config := strings.Replace(kubetest.Kubeconfig("https://127.0.0.1:"+port).RevealString(), "cluster: {", "cluster: {certificate-authority-data: "+authority+", ", 1)
 	for node, want := range map[string]fault.Kind{"127.0.0.2": "", "": fault.Unavailable} {
 		c, err := New(secrets.NewValue([]byte(config)), Options{Timeout: 3 * time.Minute, Node: node})
 		if err != nil {
@@ -74,20 +62,6 @@ func TestClientOfANode(t *testing.T) {
 		}
 		if err := c.Ready(t.Context()); fault.KindOf(err) != want {
 			t.Errorf("node %q: %v", node, err)
-		}
-	}
-}
-
-func answer(t *testing.T, code int, reason metav1.StatusReason, message string, causes ...metav1.StatusCause) http.HandlerFunc {
-	return func(rw http.ResponseWriter, _ *http.Request) {
-		rw.Header().Set("Content-Type", "application/json")
-		rw.WriteHeader(code)
-		err := json.NewEncoder(rw).Encode(metav1.Status{
-			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: "Failure", Message: message, Reason: reason, Code: int32(code),
-			Details: &metav1.StatusDetails{Causes: causes},
-		})
-		if err != nil {
-			t.Error(err)
 		}
 	}
 }
@@ -120,7 +94,7 @@ func TestErrorKinds(t *testing.T) {
 		"timeout":     {504, metav1.StatusReasonTimeout, "slow", nil, fault.Unavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := against(t, answer(t, tc.code, tc.reason, tc.message, tc.causes...))
+			c := against(t, kubetest.Refusal(t, tc.code, tc.reason, tc.message, tc.causes...))
 			_, err := c.NodeObjects.Nodes(context.Background())
 			if got := fault.KindOf(err); got != tc.want {
 				t.Errorf("got %s, want %s: %v", got, tc.want, err)
@@ -151,7 +125,7 @@ func TestRateLimitIsShown(t *testing.T) {
 }
 
 func TestNoAnswer(t *testing.T) {
-	c, err := New(configFor("http://"+proc.Refusing(t)), Options{})
+	c, err := New(kubetest.Kubeconfig("http://"+proc.Refusing(t)), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +140,7 @@ func TestNoAnswer(t *testing.T) {
 	}
 	other := httptest.NewTLSServer(http.NotFoundHandler())
 	defer other.Close()
-	c, err = New(configFor(other.URL), Options{Timeout: 3 * time.Minute})
+	c, err = New(kubetest.Kubeconfig(other.URL), Options{Timeout: 3 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -312,16 +286,16 @@ func TestKubeconfigReadsNoFiles(t *testing.T) {
 		"{client-certificate: /etc/passwd, client-key: /etc/passwd}", "{tokenFile: /etc/passwd}",
 		"{exec: {apiVersion: client.authentication.k8s.io/v1, command: touch, interactiveMode: Never}}", "{auth-provider: {name: gcp}}",
 	} {
-		config := strings.Replace(configFor("https://192.0.2.1").RevealString(), "{token: x}", user, 1)
+		config := strings.Replace(kubetest.Kubeconfig("https://192.0.2.1").RevealString(), "{token: x}", user, 1)
 		if _, err := New(secrets.NewValue([]byte(config)), Options{}); fault.KindOf(err) != fault.Invalid {
 			t.Errorf("%s: %v", user, err)
 		}
 	}
-	config := strings.Replace(configFor("https://192.0.2.1").RevealString(), "{server:", "{certificate-authority: /etc/passwd, server:", 1)
+	config := strings.Replace(kubetest.Kubeconfig("https://192.0.2.1").RevealString(), "{server:", "{certificate-authority: /etc/passwd, server:", 1)
 	if _, err := New(secrets.NewValue([]byte(config)), Options{}); fault.KindOf(err) != fault.Invalid {
 		t.Errorf("a CA file: %v", err)
 	}
-	if _, err := New(configFor("https://192.0.2.1"), Options{}); err != nil {
+	if _, err := New(kubetest.Kubeconfig("https://192.0.2.1"), Options{}); err != nil {
 		t.Errorf("inline credentials: %v", err)
 	}
 }

@@ -37,13 +37,13 @@ func (l *ControlPlanes) CommitWrite(ctx context.Context) (err error) {
 			break
 		}
 		if err := leases.Delete(ctx, writeCheck, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
-			return apiError("delete Lease kube-system/"+writeCheck, err)
+			return APIError("delete Lease kube-system/"+writeCheck, err)
 		}
 		if err == nil {
 			break
 		}
 	}
-	return apiError("create Lease kube-system/"+writeCheck, err)
+	return APIError("create Lease kube-system/"+writeCheck, err)
 }
 
 // WatchWrite renews a Lease, and returns nil when that has reached the API server's watch cache, which feeds its watches. It waits until ctx
@@ -54,20 +54,20 @@ func (l *ControlPlanes) WatchWrite(ctx context.Context) error {
 	renewed := applied.Lease(watchCheck, metav1.NamespaceSystem).WithSpec(applied.LeaseSpec().WithRenewTime(metav1.NowMicro()))
 	written, err := leases.Apply(ctx, renewed, metav1.ApplyOptions{FieldManager: FieldManager, Force: true})
 	if err != nil {
-		return apiError(op, err)
+		return APIError(op, err)
 	}
 	_, err = leases.Get(ctx, watchCheck, metav1.GetOptions{ResourceVersion: written.ResourceVersion}) // with a version, it reads the cache
 	if err != nil && (ctx.Err() != nil || apierrors.HasStatusCause(err, metav1.CauseTypeResourceVersionTooLarge)) {
 		return fault.New(fault.NotYet, op, "watches have not seen it")
 	}
-	return apiError(op, err)
+	return APIError(op, err)
 }
 
 // Lease reads a Lease. Errors: NotFound.
 func (l *ControlPlanes) Lease(ctx context.Context, name live.LeaseName) (live.Lease, error) {
 	o, err := l.api.Leases(name.Namespace).Get(ctx, name.Name, metav1.GetOptions{})
 	if err != nil {
-		return live.Lease{}, apiError("read Lease "+name.String(), err)
+		return live.Lease{}, APIError("read Lease "+name.String(), err)
 	}
 	return leaseOf(o.Spec), nil
 }
@@ -77,7 +77,7 @@ func (l *ControlPlanes) APIServerLease(ctx context.Context, node string) (live.L
 	op := "read the Lease of the API server on " + node
 	list, err := l.api.Leases(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: "apiserver.kubernetes.io/identity=kube-apiserver"})
 	if err != nil {
-		return live.Lease{}, apiError(op, err)
+		return live.Lease{}, APIError(op, err)
 	}
 	for i := range list.Items {
 		if o := &list.Items[i]; live.IsHostOf(o.Labels[corev1.LabelHostname], node) {
@@ -103,7 +103,7 @@ func (l *ControlPlanes) RevokeLease(ctx context.Context, name live.LeaseName, ho
 			break
 		}
 	}
-	return apiError("update Lease "+name.String(), err)
+	return APIError("update Lease "+name.String(), err)
 }
 
 func leaseOf(s coordinationv1.LeaseSpec) live.Lease {

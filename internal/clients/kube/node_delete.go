@@ -25,7 +25,7 @@ func matches(id live.NodeID, n *corev1.Node) bool {
 func (o *NodeObjects) getNode(ctx context.Context, op string, id live.NodeID) (*corev1.Node, error) {
 	n, err := o.core.Nodes().Get(ctx, id.Name, metav1.GetOptions{})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, APIError(op, err)
 	}
 	if !matches(id, n) {
 		return nil, fault.New(fault.NotFound, op, "the node with this name belongs to another machine, %s", n.Spec.ProviderID)
@@ -41,7 +41,7 @@ func (o *NodeObjects) DeleteNode(ctx context.Context, id live.NodeID) error {
 	op := "delete node " + id.Name
 	n, err := o.getNode(ctx, op, id)
 	if err == nil {
-		err = apiError(op, o.core.Nodes().Delete(ctx, id.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &n.UID}}))
+		err = APIError(op, o.core.Nodes().Delete(ctx, id.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &n.UID}}))
 	}
 	if fault.Is(err, fault.NotFound) {
 		return nil

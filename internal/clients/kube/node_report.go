@@ -20,7 +20,7 @@ const eventsRead, eventsKept = 500, 30
 func (o *NodeObjects) Versions(ctx context.Context) (out []live.NodeReport, err error) {
 	list, err := o.core.Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"}) // from the API server's cache
 	if err != nil {
-		return nil, apiError("list nodes", err)
+		return nil, APIError("list nodes", err)
 	}
 	for i := range list.Items {
 		out = append(out, reportOf(&list.Items[i]))
@@ -38,7 +38,7 @@ func reportOf(n *corev1.Node) live.NodeReport {
 func (o *NodeObjects) Report(ctx context.Context, name string) (live.NodeReport, error) {
 	n, err := o.core.Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return live.NodeReport{}, apiError("read node "+name, err)
+		return live.NodeReport{}, APIError("read node "+name, err)
 	}
 	out := reportOf(n)
 	for _, c := range n.Status.Conditions {
@@ -49,7 +49,7 @@ func (o *NodeObjects) Report(ctx context.Context, name string) (live.NodeReport,
 	about := fields.Set{"involvedObject.kind": "Node", "involvedObject.name": name}
 	events, err := o.core.Events(metav1.NamespaceDefault).List(ctx, metav1.ListOptions{FieldSelector: about.String(), Limit: eventsRead})
 	if err != nil {
-		return out, apiError("list the events of node "+name, err)
+		return out, APIError("list the events of node "+name, err)
 	}
 	for _, e := range events.Items {
 		at, count := cmp.Or(e.LastTimestamp.Time, e.EventTime.Time, e.CreationTimestamp.Time), e.Count

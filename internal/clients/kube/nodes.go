@@ -34,7 +34,7 @@ type NodeObjects struct {
 func (o *NodeObjects) Nodes(ctx context.Context) ([]live.KubeNode, error) {
 	list, err := o.core.Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, apiError("list nodes", err)
+		return nil, APIError("list nodes", err)
 	}
 	out := make([]live.KubeNode, 0, len(list.Items))
 	for i := range list.Items {
@@ -48,7 +48,7 @@ func (o *NodeObjects) Nodes(ctx context.Context) ([]live.KubeNode, error) {
 func (o *NodeObjects) GetNode(ctx context.Context, name string) (live.KubeNode, error) {
 	n, err := o.core.Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return live.KubeNode{}, apiError("read node "+name, err)
+		return live.KubeNode{}, APIError("read node "+name, err)
 	}
 	return nodeOf(n), nil
 }
@@ -116,7 +116,7 @@ func (o *NodeObjects) SetProviderID(ctx context.Context, name, providerID string
 	const op = "set the provider ID of node "
 	n, err := o.core.Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil || n.Spec.ProviderID != "" {
-		return apiError(op+name, err)
+		return APIError(op+name, err)
 	}
 	// If another client has set it meanwhile, the API refuses the change.
 	body, err := json.Marshal(map[string]any{
@@ -127,7 +127,7 @@ func (o *NodeObjects) SetProviderID(ctx context.Context, name, providerID string
 		return fault.Wrap(fault.Internal, op+name, err)
 	}
 	_, err = o.core.Nodes().Patch(ctx, name, types.StrategicMergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
-	return apiError(op+name, err)
+	return APIError(op+name, err)
 }
 
 // notReady counts the nodes that are not Ready.
@@ -140,4 +140,19 @@ func (o *NodeObjects) notReady(ctx context.Context) (int32, error) {
 		}
 	}
 	return out, err
+}
+
+// noNetworkPlugin is what the kubelet reports from containerd until a CNI is installed, as on every new node.
+const noNetworkPlugin = "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady " +
+	"message:Network plugin returns error: cni plugin not initialized"
+
+// notReadyReason says why a node is not Ready.
+//
+// Vendor text: the kubelet has one reason for all causes. It only shortens what is shown.
+func notReadyReason(cond corev1.NodeCondition) string {
+	const short = "waiting for the network plugin"
+	if cond.Message == noNetworkPlugin {
+		return short
+	}
+	return strings.TrimPrefix(strings.TrimSuffix(cond.Reason+": "+strings.ReplaceAll(cond.Message, noNetworkPlugin, short), ": "), ": ")
 }

@@ -46,7 +46,7 @@ func (m *Manifests) Find(ctx context.Context, obj *unstructured.Unstructured) (*
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
-	return live, apiError("read "+key.String(), err)
+	return live, APIError("read "+key.String(), err)
 }
 
 // Delete deletes an object that Find has returned, and not another one of its name. The API server deletes what it owns. Safe to repeat.
@@ -60,7 +60,7 @@ func (m *Manifests) Delete(ctx context.Context, live *unstructured.Unstructured)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
-	return apiError("delete "+KeyOf(live).String(), err)
+	return APIError("delete "+KeyOf(live).String(), err)
 }
 
 // AppliedBy reports whether a field manager has applied an object.
@@ -93,7 +93,7 @@ func (m *Manifests) Disown(ctx context.Context, obj *unstructured.Unstructured, 
 }
 
 func (m *Manifests) edit(ctx context.Context, obj *unstructured.Unstructured, manager string, change func(*unstructured.Unstructured)) error {
-	return apiError("change the metadata of "+KeyOf(obj).String(), retry.RetryOnConflict(retry.DefaultRetry, func() error {
+	return APIError("change the metadata of "+KeyOf(obj).String(), retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		resource, err := m.resource(obj)
 		if err != nil {
 			return err
@@ -158,7 +158,7 @@ func Failure(live *unstructured.Unstructured) string {
 }
 
 // Error gives an error of client-go its kind, and takes the values of refused objects out of it.
-func Error(op string, err error) error { return apiError(op, err) }
+func Error(op string, err error) error { return APIError(op, err) }
 
 // ObjectKey identifies an object in any version of its API.
 type ObjectKey struct{ group, kind, namespace, name string }
@@ -179,4 +179,23 @@ func ChangeOf(obj *unstructured.Unstructured) live.ObjectChange {
 // IsHook reports whether an object is a hook of a Helm chart.
 func IsHook(obj *unstructured.Unstructured) bool {
 	return obj.GetAnnotations()[cluster.HookAnnotation] != ""
+}
+
+// FinalizersWithin is how long deleted objects may take to go. Their controller may be among them.
+const FinalizersWithin = time.Minute
+
+// WhyTerminating is the reason of an object with live.ChangeTerminating.
+const WhyTerminating = "it is deleted, and waits for its finalizers"
+
+// AwaitGone waits for the finalizers of deleted objects, and returns the objects that were not seen to be gone after a time.
+func (m *Manifests) AwaitGone(ctx context.Context, objects []*unstructured.Unstructured, within time.Duration) []*unstructured.Unstructured {
+	left := slices.Clone(objects)
+	_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, within, true, func(ctx context.Context) (bool, error) {
+		left = slices.DeleteFunc(left, func(obj *unstructured.Unstructured) bool {
+			live, err := m.Find(ctx, obj)
+			return err == nil && (live == nil || live.GetDeletionTimestamp() == nil)
+		})
+		return len(left) == 0, nil
+	})
+	return left
 }

@@ -25,7 +25,7 @@ func (l *ControlPlanes) OwnerMark(ctx context.Context) (cluster.OwnerMark, error
 		return cluster.OwnerMark{}, nil
 	}
 	if err != nil {
-		return cluster.OwnerMark{}, apiError("read Lease kube-system/"+ownerLease, err)
+		return cluster.OwnerMark{}, APIError("read Lease kube-system/"+ownerLease, err)
 	}
 	mark := cluster.OwnerMark{Namespace: orZero(o.Spec.HolderIdentity)}
 	if mark.Namespace != "" && mark.Since.UnmarshalText([]byte(o.Annotations[ownerSince])) == nil &&
@@ -40,5 +40,5 @@ func (l *ControlPlanes) SetOwnerMark(ctx context.Context, mark cluster.OwnerMark
 	lease := applied.Lease(ownerLease, metav1.NamespaceSystem).WithSpec(applied.LeaseSpec().WithHolderIdentity(mark.Namespace)).
 		WithAnnotations(map[string]string{ownerSince: mark.Since.UTC().Format(time.RFC3339Nano), ownerUpdated: mark.Updated.UTC().Format(time.RFC3339Nano)})
 	_, err := l.api.Leases(metav1.NamespaceSystem).Apply(ctx, lease, metav1.ApplyOptions{FieldManager: FieldManager, Force: true})
-	return apiError("write Lease kube-system/"+ownerLease, err)
+	return APIError("write Lease kube-system/"+ownerLease, err)
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/ichor-project/ichor/internal/people/credentials"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // personalCredentials lets a Binder bind the cluster, and uses personal certificates through client-go's own exec plugin.
@@ -55,7 +56,7 @@ func personalCredentials(t *testing.T, c *kube.Client, bundle secrets.Value, url
 
 	signIn := func(p credentials.Person, groups ...string) *kubernetes.Clientset {
 		var cred credentials.Credential
-		eventually(t, "a certificate", func() (err error) {
+		kubetest.Eventually(t, "a certificate", func() (err error) {
 			cred, err = credentials.Fetch(ctx, func(ctx context.Context, request []byte) (credentials.Certificate, error) {
 				return credentials.Signer{Store: st, Now: time.Now}.Kubernetes(ctx, ref, p, request)
 			}, time.Now())
@@ -82,7 +83,7 @@ func personalCredentials(t *testing.T, c *kube.Client, bundle secrets.Value, url
 	}
 	until := func(what string, forbidden bool, call func() error) {
 		t.Helper()
-		eventually(t, what, func() error {
+		kubetest.Eventually(t, what, func() error {
 			if err := call(); forbidden && !apierrors.IsForbidden(err) || !forbidden && err != nil {
 				return fault.New(fault.NotYet, what, "%v", err)
 			}

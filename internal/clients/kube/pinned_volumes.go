@@ -22,7 +22,7 @@ func (o *NodeObjects) PinnedVolumes(ctx context.Context, nodes []string) (map[st
 	for opts := (metav1.ListOptions{Limit: volumesPerPage}); ; {
 		list, err := o.core.PersistentVolumes().List(ctx, opts)
 		if err != nil {
-			return nil, apiError("list PersistentVolumes", err)
+			return nil, APIError("list PersistentVolumes", err)
 		}
 		for i := range list.Items {
 			v := &list.Items[i]
@@ -67,7 +67,7 @@ func (o *NodeObjects) isEphemeral(ctx context.Context, v *corev1.PersistentVolum
 	case apierrors.IsNotFound(err), apierrors.IsForbidden(err):
 		return false, nil
 	case err != nil:
-		return false, apiError("read "+describe("claim", ref.Namespace, ref.Name), err)
+		return false, APIError("read "+describe("claim", ref.Namespace, ref.Name), err)
 	}
 	owner := metav1.GetControllerOf(claim)
 	return owner != nil && owner.Kind == "Pod" && claim.UID == ref.UID && v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete, nil

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // pinnedVolumes checks which volumes count as being on the disk of a node. The nodes have no Node objects, as after their deletion.
@@ -25,7 +26,7 @@ func pinnedVolumes(t *testing.T, c *kube.Client, clientset kubernetes.Interface)
 	const retain, remove = corev1.PersistentVolumeReclaimRetain, corev1.PersistentVolumeReclaimDelete
 	volumes := clientset.CoreV1().PersistentVolumes()
 	var pod *corev1.Pod
-	eventually(t, "a pod with an ephemeral volume", func() (err error) { // its service account is made meanwhile
+	kubetest.Eventually(t, "a pod with an ephemeral volume", func() (err error) { // its service account is made meanwhile
 		pod, err = clientset.CoreV1().Pods("default").Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "scratch"}, Spec: corev1.PodSpec{
 			Containers: []corev1.Container{{Name: "app", Image: "app"}}, SchedulingGates: []corev1.PodSchedulingGate{{Name: "test"}},
 		}}, metav1.CreateOptions{})
@@ -79,7 +80,7 @@ func pinnedVolumes(t *testing.T, c *kube.Client, clientset kubernetes.Interface)
 		if _, err := volumes.Create(t.Context(), volume, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, patience, true, func(ctx context.Context) (bool, error) {
+		if err := wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, kubetest.Patience, true, func(ctx context.Context) (bool, error) {
 			now, err := volumes.Get(ctx, volume.Name, metav1.GetOptions{})
 			return err == nil && now.Status.Phase == v.phase, err
 		}); err != nil {

@@ -39,9 +39,9 @@ func (c *Client) GivePodsRoles(ctx context.Context, has cluster.Roles) error {
 		case meta.IsNoMatchError(err):
 			return nil
 		case err != nil:
-			err = apiError(op, err)
+			err = APIError(op, err)
 		case len(roles) == 0:
-			err = apiError(op, deleteNamed(ctx, c.Manifests, obj))
+			err = APIError(op, deleteNamed(ctx, c.Manifests, obj))
 		default:
 			err = c.Manifests.ApplyObject(ctx, obj, FieldManager)
 		}
@@ -122,6 +122,6 @@ func asCEL(value any) string {
 func (c *Client) lacksRole(ctx context.Context, version string) bool {
 	probe := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{GenerateName: "ichor-probe-"}}
 	probe.Spec.Containers = []corev1.Container{{Name: "probe", Image: "probe"}}
-	probe, err := c.all.CoreV1().Pods(corev1.NamespaceNodeLease).Create(ctx, probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	probe, err := c.Clientset.CoreV1().Pods(corev1.NamespaceNodeLease).Create(ctx, probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	return err == nil && !slices.ContainsFunc(probe.Spec.Containers[0].Env, func(v corev1.EnvVar) bool { return v.Value == version })
 }

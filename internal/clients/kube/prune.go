@@ -97,7 +97,7 @@ func (m *Manifests) finishPrune(ctx context.Context, objects []*unstructured.Uns
 			}
 		}
 	}
-	return apiError("wait for deleted objects", ctx.Err())
+	return APIError("wait for deleted objects", ctx.Err())
 }
 
 // TakeLabelsBack removes the labels and annotations of a namespace that only one field manager has set, such as that of its pod security. They
@@ -110,7 +110,7 @@ func (m *Manifests) TakeLabelsBack(ctx context.Context, name, manager string) er
 		return nil
 	}
 	if err != nil {
-		return apiError(op, err)
+		return APIError(op, err)
 	}
 	owners := map[types.UID]bool{}
 	for _, kind := range []schema.GroupVersionResource{
@@ -120,7 +120,7 @@ func (m *Manifests) TakeLabelsBack(ctx context.Context, name, manager string) er
 	} {
 		all, err := m.dynamic.Resource(kind).Namespace(name).List(ctx, metav1.ListOptions{})
 		if err != nil {
-			return apiError(op, err)
+			return APIError(op, err)
 		}
 		for i := range all.Items {
 			if remains, err := m.remains(ctx, &all.Items[i], owners); err != nil || remains {
@@ -137,7 +137,7 @@ func (m *Manifests) TakeLabelsBack(ctx context.Context, name, manager string) er
 	nothing.SetName(name)
 	nothing.SetUID(live.GetUID()) // otherwise it would be created again if it is deleted meanwhile
 	_, err = namespaces.Apply(ctx, name, nothing, metav1.ApplyOptions{FieldManager: manager, Force: true})
-	return apiError(op, err)
+	return APIError(op, err)
 }
 
 // remains reports whether an object is not being deleted, and will not be because its controller is: the API server deletes the pods of a
@@ -163,7 +163,7 @@ func (m *Manifests) remains(ctx context.Context, obj *unstructured.Unstructured,
 	if resource != nil { // otherwise its kind was deleted, and it with that
 		live, err := resource.Get(ctx, ref.Name, metav1.GetOptions{})
 		if err != nil && !apierrors.IsNotFound(err) {
-			return false, apiError("find the owner "+key.String(), err)
+			return false, APIError("find the owner "+key.String(), err)
 		}
 		if err == nil && live.GetUID() == ref.UID {
 			if remains, err = m.remains(ctx, live, owners); err != nil {
@@ -212,7 +212,7 @@ func (m *Manifests) locate(ctx context.Context, obj *unstructured.Unstructured) 
 	case meta.IsNoMatchError(err):
 		return key, nil, m.proveUnserved(ctx, op, obj.GroupVersionKind().GroupVersion())
 	case err != nil:
-		return key, nil, apiError(op, err)
+		return key, nil, APIError(op, err)
 	case mapping.Scope.Name() != meta.RESTScopeNameNamespace:
 		key.namespace = ""
 		return key, m.dynamic.Resource(mapping.Resource), nil
@@ -232,7 +232,7 @@ func (m *Manifests) proveUnserved(ctx context.Context, op string, version schema
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
-	return apiError(op, err)
+	return APIError(op, err)
 }
 
 // KeepReason says why an object is not deleted although its owner lacks it; empty if it is deleted.
@@ -275,7 +275,7 @@ func pruneObject(ctx context.Context, resource dynamic.ResourceInterface, obj *u
 			return nil
 		}
 		if err != nil {
-			return apiError(op, err)
+			return APIError(op, err)
 		}
 		if current.GetDeletionTimestamp() != nil {
 			out.Change = live.ChangeDeleted
@@ -295,7 +295,7 @@ func pruneObject(ctx context.Context, resource dynamic.ResourceInterface, obj *u
 		if apierrors.IsConflict(err) {
 			continue
 		}
-		err = apiError(op, err)
+		err = APIError(op, err)
 		switch {
 		case fault.Is(err, fault.NotFound):
 			return nil

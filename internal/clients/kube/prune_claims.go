@@ -14,7 +14,7 @@ import (
 func (m *Manifests) claimOwners(ctx context.Context) (map[types.UID]string, error) {
 	claims, err := m.core.PersistentVolumeClaims(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, apiError("find PersistentVolumeClaims that objects own", err)
+		return nil, APIError("find PersistentVolumeClaims that objects own", err)
 	}
 	out := map[types.UID]string{}
 	for i := range claims.Items {
@@ -50,7 +50,7 @@ func (m *Manifests) addOwners(ctx context.Context, out map[types.UID]string, nam
 		case apierrors.IsNotFound(err):
 			continue
 		case err != nil:
-			return apiError("find the owner of "+key.String(), err)
+			return APIError("find the owner of "+key.String(), err)
 		case live.GetUID() != ref.UID:
 			continue
 		}

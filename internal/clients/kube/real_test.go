@@ -3,19 +3,11 @@
 package kube_test
 
 import (
-	"context"
-	"errors"
-	"log/slog"
-	"net/netip"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	machinery "github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
-	"go.yaml.in/yaml/v4"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -27,94 +19,8 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
-	dev "github.com/ichor-project/ichor/testsuite/devcloud/kube"
-	"github.com/ichor-project/ichor/testsuite/devcloud/tcpproxy"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
-
-// patience bounds waits that are expected to end; far above what they take.
-const patience = 3 * time.Minute
-
-// startPlane runs a real kube-apiserver with the keys of a bundle. It returns its URL, and a function that restarts
-// it with other settings.
-func startPlane(t *testing.T, bundle secrets.Value, change func(*guest.ControlPlane)) (url string, restart func(func(*guest.ControlPlane))) {
-	t.Helper()
-	tools, err := filepath.Abs("../../../bin/tools")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if set := os.Getenv("ICHOR_TOOLS_DIR"); set != "" {
-		tools = set
-	}
-	if _, err := os.Stat(filepath.Join(tools, "kube-apiserver")); err != nil {
-		t.Fatalf("%v; build the tools with: make tools", err)
-	}
-	var keys machinery.Bundle
-	if err := yaml.Unmarshal(bundle.Reveal(), &keys); err != nil {
-		t.Fatal(err)
-	}
-	runner := dev.New(dev.Options{ToolsDir: tools, DataDir: t.TempDir(), Clock: guest.NewClock(60), Log: slog.New(slog.DiscardHandler)})
-	var plane guest.RunningControlPlane
-	started := make(chan struct{})
-	front, err := tcpproxy.Listen(netip.MustParseAddr("127.0.0.1"), func() (netip.AddrPort, bool) {
-		select {
-		case <-started:
-			return plane.Backend(), plane.Ready()
-		default:
-			return netip.AddrPort{}, false
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := errors.Join(front.Close(), runner.Close()); err != nil {
-			t.Error(err)
-		}
-	})
-	url = "https://" + front.Addr().String()
-	spec := guest.ControlPlane{
-		EtcdCluster: "etcd-1", ClusterName: "demo", NodeName: "demo-cp-1", KubernetesVersion: "v1.36.3",
-		Listen: netip.MustParseAddr("127.0.0.1"), Endpoint: url,
-		CACert: keys.Certs.K8s.Crt, CAKey: keys.Certs.K8s.Key,
-		AggregatorCACert: keys.Certs.K8sAggregator.Crt, AggregatorCAKey: keys.Certs.K8sAggregator.Key,
-		ServiceAccount: keys.Certs.K8sServiceAccount.Key, BootstrapToken: keys.Secrets.BootstrapToken,
-		PodCIDRs: []string{"10.244.0.0/16"}, ServiceCIDRs: []string{"10.96.0.0/12"}, Exclusive: true,
-	}
-	change(&spec)
-	if plane, err = runner.StartControlPlane(t.Context(), spec); err != nil {
-		t.Fatal(err)
-	}
-	close(started)
-	return url, func(change func(*guest.ControlPlane)) {
-		t.Helper()
-		change(&spec)
-		if err := plane.Restart(spec); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-// eventually polls until the error is nil; errors of other kinds than the
-// expected end it.
-func eventually(t *testing.T, what string, f func() error, kinds ...fault.Kind) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		if !fault.Is(err, kinds...) {
-			t.Fatalf("%s: %s: %v", what, fault.KindOf(err), err)
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("%s: %v", what, err)
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
-}
 
 const manifest = `apiVersion: example.com/v1
 kind: Widget
@@ -164,16 +70,16 @@ func TestRealAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	url, _ := startPlane(t, bundle, func(p *guest.ControlPlane) { p.RuntimeConfig = removedIn137 + "=true" })
+	url, _ := kubetest.StartPlane(t, bundle, func(p *guest.ControlPlane) { p.RuntimeConfig = removedIn137 + "=true" })
 	kubeconfig, err := pki.Kubeconfig(pki.Access{Bundle: bundle, Cluster: "demo", TTL: time.Hour, Now: time.Now()}, url)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := kube.New(kubeconfig, kube.Options{Timeout: patience})
+	c, err := kube.New(kubeconfig, kube.Options{Timeout: kubetest.Patience})
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "ready", func() error { return c.Ready(ctx) }, fault.NotYet, fault.Unavailable)
+	kubetest.Eventually(t, "ready", func() error { return c.Ready(ctx) }, fault.NotYet, fault.Unavailable)
 
 	rest, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig.Reveal())
 	if err != nil {
@@ -185,7 +91,7 @@ func TestRealAPI(t *testing.T) {
 	}
 
 	t.Run("apply", func(t *testing.T) {
-		eventually(t, "apply", func() error { return c.Manifests.Apply(ctx, "all", []byte(manifest)) }, fault.NotYet)
+		kubetest.Eventually(t, "apply", func() error { return c.Manifests.Apply(ctx, "all", []byte(manifest)) }, fault.NotYet)
 		before, err := clientset.AppsV1().DaemonSets("late").Get(ctx, "agent", metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -332,7 +238,7 @@ func TestRealAPI(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stranger, err := kube.New(kubeconfig, kube.Options{Timeout: patience})
+		stranger, err := kube.New(kubeconfig, kube.Options{Timeout: kubetest.Patience})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -50,10 +50,10 @@ func FailsValidation(err error) bool {
 	return fault.Is(err, fault.Invalid) && (status == http.StatusUnprocessableEntity || status == http.StatusInternalServerError)
 }
 
-// refusal is apiError for the answer to an apply. It finds the cause of a refusal by dry runs, and returns a Refusal if the object could be
+// refusal is APIError for the answer to an apply. It finds the cause of a refusal by dry runs, and returns a Refusal if the object could be
 // created as it is.
 func (m *Manifests) refusal(ctx context.Context, op string, resource dynamic.ResourceInterface, obj *unstructured.Unstructured, answer error) error {
-	err := apiError(op, answer)
+	err := APIError(op, answer)
 	if !apierrors.IsInvalid(answer) {
 		return err
 	}

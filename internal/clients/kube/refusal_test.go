@@ -18,7 +18,7 @@ func TestDenialsAreOfAdmission(t *testing.T) {
 		`Job.batch "a" is invalid: spec.template: Invalid value: {}: field is immutable`:                 live.FailsValidation,
 	} {
 		answer := &apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusUnprocessableEntity, Reason: metav1.StatusReasonInvalid, Message: message}}
-		if got := dryRunProblem(apiError("compare", answer)).Cause; got != want {
+		if got := dryRunProblem(APIError("compare", answer)).Cause; got != want {
 			t.Errorf("%s: %s, want %s", message, got, want)
 		}
 	}

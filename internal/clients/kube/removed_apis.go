@@ -125,7 +125,7 @@ func (c *Compatibility) removedBy(ctx context.Context, step *upgrade.Path) ([]pl
 	err = checks.Run(ctx)
 	var found upgrade.ComponentRemovedItemsError
 	if !errors.As(err, &found) {
-		return nil, apiError(op, err)
+		return nil, APIError(op, err)
 	}
 	var out []plan.Refusal
 	for resource, count := range found.APIResources {
@@ -150,7 +150,7 @@ var metricLabel = regexp.MustCompile(`([a-z_]+)="((?:[^"\\]|\\.)*)"`)
 func (c *Compatibility) deprecatedRequests(ctx context.Context, from, to cluster.Version) ([]plan.Refusal, error) {
 	body, err := c.rest.Get().AbsPath("/metrics").Do(ctx).Raw()
 	if err != nil {
-		return nil, apiError("read the metrics of the Kubernetes API", err)
+		return nil, APIError("read the metrics of the Kubernetes API", err)
 	}
 	var out []plan.Refusal
 	lines := bufio.NewScanner(bytes.NewReader(body))

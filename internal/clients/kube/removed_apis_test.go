@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // older is an API server whose users use what is gone later.
@@ -97,7 +98,7 @@ func TestRemovedAPIs(t *testing.T) {
 func TestRemovedAPIsDoNotTakeSilenceForAbsence(t *testing.T) {
 	for _, path := range []string{"/metrics", "/workloads"} {
 		fine := older(t, "", 0)
-		broken := answer(t, http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "starting")
+		broken := kubetest.Refusal(t, http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "starting")
 		c := against(t, func(rw http.ResponseWriter, r *http.Request) {
 			if strings.HasSuffix(r.URL.Path, path) {
 				broken(rw, r)

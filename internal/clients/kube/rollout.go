@@ -7,10 +7,19 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/utils/ptr"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
+
+// Health checks workloads: rollouts, the objects of addons, and the system pods of a node. It changes nothing.
+type Health struct {
+	all       kubernetes.Interface
+	nodes     *NodeObjects
+	manifests *Manifests
+}
 
 // RolledOut returns nil when a Deployment, DaemonSet or StatefulSet is rolled out: all its pods have its last version and
 // are available. Pods of a DaemonSet on nodes that are not Ready are ignored, since they cannot be replaced.
@@ -39,7 +48,7 @@ func (h *Health) RolledOut(ctx context.Context, w live.WorkloadRef) error {
 			missing = statefulSetLacks(s)
 		}
 	}
-	err = apiError(op, err)
+	err = APIError(op, err)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		return nil
@@ -52,7 +61,7 @@ func (h *Health) RolledOut(ctx context.Context, w live.WorkloadRef) error {
 const notSeen = "its controller has not observed its latest change yet"
 
 func deploymentLacks(d *appsv1.Deployment) string {
-	want, s := replicasOf(d.Spec.Replicas), d.Status
+	want, s := ptr.Deref(d.Spec.Replicas, 1), d.Status
 	switch {
 	case s.ObservedGeneration < d.Generation:
 		return notSeen
@@ -97,7 +106,7 @@ func daemonSetLacks(d *appsv1.DaemonSet, away int32) string {
 }
 
 func statefulSetLacks(set *appsv1.StatefulSet) string {
-	want, s := replicasOf(set.Spec.Replicas), set.Status
+	want, s := ptr.Deref(set.Spec.Replicas, 1), set.Status
 	updated := want
 	if r := set.Spec.UpdateStrategy.RollingUpdate; r != nil && r.Partition != nil {
 		updated = max(want-*r.Partition, 0) // the others keep the version before

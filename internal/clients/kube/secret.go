@@ -25,15 +25,15 @@ func (c *Client) EnsureSecret(ctx context.Context, namespace, name, key string, 
 		return fault.New(fault.Internal, op, "the key cannot be encoded")
 	}
 	patch := func() error {
-		_, err := c.all.CoreV1().Secrets(namespace).Patch(ctx, name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
-		return apiError(op, err)
+		_, err := c.Clientset.CoreV1().Secrets(namespace).Patch(ctx, name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
+		return APIError(op, err)
 	}
 	create := func() error {
-		_, err := c.all.CoreV1().Secrets(namespace).Create(ctx, &corev1.Secret{
+		_, err := c.Clientset.CoreV1().Secrets(namespace).Create(ctx, &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace, Labels: managed()},
 			Data:       data,
 		}, metav1.CreateOptions{FieldManager: FieldManager})
-		return apiError(op, err)
+		return APIError(op, err)
 	}
 	if err := patch(); !fault.Is(err, fault.NotFound) {
 		return err
@@ -53,10 +53,10 @@ func (c *Client) EnsureSecret(ctx context.Context, namespace, name, key string, 
 
 // EnsureNamespace creates a namespace if it does not exist.
 func (c *Client) EnsureNamespace(ctx context.Context, name string) error {
-	_, err := c.all.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{
+	_, err := c.Clientset.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: managed()},
 	}, metav1.CreateOptions{FieldManager: FieldManager})
-	err = apiError("ensure Namespace "+name, err)
+	err = APIError("ensure Namespace "+name, err)
 	if fault.Is(err, fault.Conflict) {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/clients/kube/rotation"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -20,7 +21,7 @@ func replacesCredentials(t *testing.T, c *kube.Client, clientset kubernetes.Inte
 	const namespace = "controllers"
 	set := func(value string) {
 		t.Helper()
-		if _, err := c.EnsureCredentials(ctx, namespace, "cloud", "key", secrets.NewValue([]byte(value))); err != nil {
+		if _, err := (rotation.Credentials{API: c}).EnsureCredentials(ctx, namespace, "cloud", "key", secrets.NewValue([]byte(value))); err != nil {
 			t.Fatal(err)
 		}
 	}

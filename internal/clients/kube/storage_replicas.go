@@ -66,5 +66,5 @@ func unlessHidden(op string, err error) error {
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
 		return nil
 	}
-	return apiError(op, err)
+	return APIError(op, err)
 }

@@ -22,11 +22,11 @@ func (h *Health) SystemPods(ctx context.Context, node string) ([]live.SystemPod,
 	onNode := metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()}
 	pods, err := h.all.CoreV1().Pods(metav1.NamespaceAll).List(ctx, onNode)
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, APIError(op, err)
 	}
 	sets, err := h.all.AppsV1().DaemonSets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, APIError(op, err)
 	}
 	var out []live.SystemPod
 	for i := range pods.Items {

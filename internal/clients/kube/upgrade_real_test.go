@@ -20,10 +20,12 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/clients/kube/gate"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // inNamespace makes a namespace in which pods can be made.
@@ -33,7 +35,7 @@ func inNamespace(t *testing.T, clientset kubernetes.Interface, name string) {
 		metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "service account of "+name, func() error {
+	kubetest.Eventually(t, "service account of "+name, func() error {
 		_, err := clientset.CoreV1().ServiceAccounts(name).Get(t.Context(), "default", metav1.GetOptions{})
 		if err != nil {
 			return fault.Wrap(fault.NotYet, "service account", err)
@@ -45,7 +47,7 @@ func inNamespace(t *testing.T, clientset kubernetes.Interface, name string) {
 // report plays the kubelet: it reports a pod as running, ready or not.
 func report(t *testing.T, clientset kubernetes.Interface, namespace, name string, ready corev1.ConditionStatus) {
 	t.Helper()
-	eventually(t, "report pod "+name, func() error {
+	kubetest.Eventually(t, "report pod "+name, func() error {
 		p, err := clientset.CoreV1().Pods(namespace).Get(t.Context(), name, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -92,7 +94,7 @@ func serve(t *testing.T, clientset kubernetes.Interface, namespace, name, node s
 	if _, err := clientset.AppsV1().Deployments(namespace).Create(t.Context(), d, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "pods of "+name, func() error {
+	kubetest.Eventually(t, "pods of "+name, func() error {
 		list, err := clientset.CoreV1().Pods(namespace).List(t.Context(), metav1.ListOptions{LabelSelector: "app=" + name})
 		if err != nil {
 			return err
@@ -142,7 +144,7 @@ func budgets(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		t.Fatal(err)
 	}
 	report(t, clientset, "guarded", list.Items[0].Name, corev1.ConditionFalse)
-	eventually(t, "the controller has judged", func() error {
+	kubetest.Eventually(t, "the controller has judged", func() error {
 		list, err := clientset.PolicyV1().PodDisruptionBudgets("guarded").List(t.Context(), metav1.ListOptions{})
 		if err != nil {
 			return err
@@ -217,7 +219,7 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		s.Volumes = []corev1.Volume{{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
 	})
 	guard(t, clientset, "rounds", "web", "web", policyv1.PodDisruptionBudgetSpec{MaxUnavailable: number(1)})
-	eventually(t, "the budget is judged", func() error {
+	kubetest.Eventually(t, "the budget is judged", func() error {
 		b, err := clientset.PolicyV1().PodDisruptionBudgets("rounds").Get(ctx, "web", metav1.GetOptions{})
 		if err == nil && b.Status.DisruptionsAllowed != 1 {
 			return fault.New(fault.NotYet, "clientset", "%+v", b.Status)
@@ -267,7 +269,7 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	if err := c.NodeObjects.HoldNode(ctx, "rounds-1", "upgrade-3", true); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "retire", func() error { _, err := c.NodeObjects.CordonNode(ctx, live.NodeID{Name: "rounds-1"}); return err }, fault.Conflict)
+	kubetest.Eventually(t, "retire", func() error { _, err := c.NodeObjects.CordonNode(ctx, live.NodeID{Name: "rounds-1"}); return err }, fault.Conflict)
 	if err := c.NodeObjects.ReleaseNode(ctx, "rounds-1", "upgrade-3"); err != nil {
 		t.Fatal(err)
 	}
@@ -329,21 +331,22 @@ func asks(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		t.Errorf("autoscaler %q, %v", v, err)
 	}
 
-	gate := func(resource, namespace, name, selector, expression string) upgradeplan.Gate {
+	gates := gate.Checker{API: c}
+	gateOf := func(resource, namespace, name, selector, expression string) upgradeplan.Gate {
 		return upgradeplan.Gate{Name: "g", Resource: resource, Namespace: namespace, ObjectName: name, Selector: selector, Expression: expression}
 	}
-	eventually(t, "a gate that holds", func() error {
-		return c.Health.Gate(ctx, gate("apps/v1/deployments", "asked", "ca", "", "object.status.readyReplicas == object.spec.replicas"))
+	kubetest.Eventually(t, "a gate that holds", func() error {
+		return gates.Gate(ctx, gateOf("apps/v1/deployments", "asked", "ca", "", "object.status.readyReplicas == object.spec.replicas"))
 	}, fault.NotYet)
 	for g, kind := range map[upgradeplan.Gate]fault.Kind{
-		gate("v1/pods", "asked", "", "app=ca", `object.status.phase == "Running"`):         "",
-		gate("apps/v1/deployments", "asked", "ca", "", "object.spec.replicas == 2"):        fault.NotYet,
-		gate("v1/pods", "asked", "", "app=nobody", "true"):                                 fault.NotYet,
-		gate("apps/v1/deployment", "asked", "", "", "true"):                                fault.Invalid,
-		gate("nosuch.example.com/v1/things", "", "", "", "true"):                           fault.Invalid,
-		gate("v1/nodes", "", "", "", `has(object.metadata.name) && object.kind == "Node"`): "",
+		gateOf("v1/pods", "asked", "", "app=ca", `object.status.phase == "Running"`):         "",
+		gateOf("apps/v1/deployments", "asked", "ca", "", "object.spec.replicas == 2"):        fault.NotYet,
+		gateOf("v1/pods", "asked", "", "app=nobody", "true"):                                 fault.NotYet,
+		gateOf("apps/v1/deployment", "asked", "", "", "true"):                                fault.Invalid,
+		gateOf("nosuch.example.com/v1/things", "", "", "", "true"):                           fault.Invalid,
+		gateOf("v1/nodes", "", "", "", `has(object.metadata.name) && object.kind == "Node"`): "",
 	} {
-		if err := c.Health.Gate(ctx, g); fault.KindOf(err) != kind {
+		if err := gates.Gate(ctx, g); fault.KindOf(err) != kind {
 			t.Errorf("%+v: %v", g, err)
 		}
 	}

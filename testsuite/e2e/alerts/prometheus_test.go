@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/clients/kube/gate"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/prometheus"
@@ -20,7 +20,7 @@ func TestGatesWithRealPrometheus(t *testing.T) {
 	ask := func(path, query string, kind fault.Kind, says string) {
 		t.Helper()
 		q := *cluster.Gate{Prometheus: &cluster.PrometheusGate{URL: server.URL + path, Query: query, Min: new(0.0), Max: new(0.01)}}.For("demo").Prometheus
-		err := new(kube.Health).PrometheusGate(t.Context(), cluster.Gate{Name: "errors", Prometheus: &q}, secrets.Value{})
+		err := new(gate.Checker).PrometheusGate(t.Context(), cluster.Gate{Name: "errors", Prometheus: &q}, secrets.Value{})
 		if fault.KindOf(err) != kind || err != nil && !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %q: %v\nwant %q: %s", query, fault.KindOf(err), err, kind, says)
 		}

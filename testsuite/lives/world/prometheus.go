@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/clients/kube/gate"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -59,7 +59,7 @@ func (k kubeAPI) PrometheusGate(ctx context.Context, g upgradeplan.Gate, token s
 			return err
 		}
 	}
-	return kube.AskPrometheus(ctx, prometheusOf{k}, &url.URL{Scheme: "http", Host: "prometheus.invalid"}, g, token)
+	return gate.AskPrometheus(ctx, prometheusOf{k}, &url.URL{Scheme: "http", Host: "prometheus.invalid"}, g, token)
 }
 
 // prometheusOf serves the queries of a cluster's gates without a socket.

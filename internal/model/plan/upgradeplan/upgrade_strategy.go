@@ -36,7 +36,7 @@ func AcceptStage(s *UpgradeStrategy) {
 }
 
 // CheckStrategy returns all errors of a strategy for a cluster with these node groups, in the order of
-// the fields. Paths begin with "strategy". CEL expressions are compiled elsewhere (kube.Health.Gate).
+// the fields. Paths begin with "strategy". CEL expressions are compiled elsewhere (gate.Checker).
 func CheckStrategy(s UpgradeStrategy, groups []string) []plan.Refusal {
 	var c strategyCheck
 	c.share("maxUnavailable", s.MaxUnavailable, "node")

@@ -47,3 +47,20 @@ func tolerates(o corev1.Toleration, t cluster.Taint) bool {
 func taintOf(t corev1.Taint) cluster.Taint {
 	return cluster.Taint{Key: t.Key, Value: t.Value, Effect: string(t.Effect)}
 }
+
+// SetLabels sets labels of a node that exists; its others stay. Talos takes over those of its machine config. Safe to
+// repeat. Error: NotFound.
+func (o *NodeObjects) SetLabels(ctx context.Context, name string, labels []cluster.Tag) error {
+	return o.changeNode(ctx, "set the labels of node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
+		change := &nodeChange{labels: map[string]string{}}
+		for _, l := range labels {
+			if have, ok := n.Labels[l.Key]; !ok || have != l.Value {
+				change.labels[l.Key] = l.Value
+			}
+		}
+		if len(change.labels) == 0 {
+			return nil, nil
+		}
+		return change, nil
+	})
+}

@@ -1,4 +1,4 @@
-package kube
+package rotation
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 )
 
 const (
@@ -26,12 +27,12 @@ type listedSecret struct{ namespace, name, version string }
 
 // RewriteSecrets makes the API server write each Secret that is not encrypted with the key of its first provider, without changing it, and
 // returns how many those were. The API server does nothing for all others.
-func (r Rotation) RewriteSecrets(ctx context.Context, report func(string)) (int, error) {
+func (r Client) RewriteSecrets(ctx context.Context, report func(string)) (int, error) {
 	const op = "encrypt Secrets again"
 	// A list cannot be continued after the next compaction of etcd, within five to ten minutes. So it ends before the first write.
 	all, err := r.listSecrets(ctx)
 	if err != nil {
-		return 0, apiError(op, err)
+		return 0, kube.APIError(op, err)
 	}
 	var (
 		mu            sync.Mutex
@@ -58,7 +59,7 @@ func (r Rotation) RewriteSecrets(ctx context.Context, report func(string)) (int,
 					written++
 				}
 				if err != nil && failed == nil {
-					failed = fault.Wrap(fault.KindOf(err), op+": "+describe("Secret", s.namespace, s.name), err)
+					failed = fault.Wrap(fault.KindOf(err), op+": Secret "+s.namespace+"/"+s.name, err)
 				}
 				mu.Unlock()
 			}
@@ -68,7 +69,7 @@ func (r Rotation) RewriteSecrets(ctx context.Context, report func(string)) (int,
 	return written, failed
 }
 
-func (r Rotation) listSecrets(ctx context.Context) ([]listedSecret, error) {
+func (r Client) listSecrets(ctx context.Context) ([]listedSecret, error) {
 	var out []listedSecret
 	for page := ""; ; {
 		list, err := r.metadata.Resource(secretsResource).List(ctx, metav1.ListOptions{Limit: secretPage, Continue: page})
@@ -85,11 +86,11 @@ func (r Rotation) listSecrets(ctx context.Context) ([]listedSecret, error) {
 }
 
 // rewrite repeats a patch that changes nothing until the API server has no reason to write: then the Secret is encrypted with the first key.
-func (r Rotation) rewrite(ctx context.Context, s listedSecret) (written bool, err error) {
+func (r Client) rewrite(ctx context.Context, s listedSecret) (written bool, err error) {
 	of := r.metadata.Resource(secretsResource).Namespace(s.namespace)
 	for version := s.version; ; {
-		now, err := of.Patch(ctx, s.name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{FieldManager: FieldManager})
-		switch err := apiError("write it", err); {
+		now, err := of.Patch(ctx, s.name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{FieldManager: kube.FieldManager})
+		switch err := kube.APIError("write it", err); {
 		case fault.Is(err, fault.NotFound): // deleted since it was listed
 			return written, nil
 		case err != nil:

@@ -1,4 +1,4 @@
-package kube
+package rotation
 
 import (
 	"context"
@@ -12,8 +12,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 )
 
 // Controllers replace pods without asking disruption budgets, so a restart has to ask for them.
@@ -30,7 +32,7 @@ func deploymentRollout(d *appsv1.Deployment) rollout {
 	if d.Spec.Paused {
 		return rollout{}
 	}
-	want, s := replicasOf(d.Spec.Replicas), d.Status
+	want, s := ptr.Deref(d.Spec.Replicas, 1), d.Status
 	out := rollout{rolling: s.ObservedGeneration < d.Generation || s.UpdatedReplicas < want || s.Replicas > s.UpdatedReplicas, stops: 1}
 	out.short = s.AvailableReplicas < want
 	if d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType {
@@ -56,7 +58,7 @@ func statefulSetRollout(set *appsv1.StatefulSet) rollout {
 	if set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType {
 		return rollout{}
 	}
-	want, s := replicasOf(set.Spec.Replicas), set.Status
+	want, s := ptr.Deref(set.Spec.Replicas, 1), set.Status
 	out := rollout{short: s.AvailableReplicas < want, stops: 1}
 	if r := set.Spec.UpdateStrategy.RollingUpdate; r != nil && r.Partition != nil {
 		want -= *r.Partition
@@ -77,7 +79,7 @@ type restartBudget struct {
 
 // restartTurns decides which workloads may restart now.
 type restartTurns struct {
-	rotation Rotation
+	client Client
 	// workloads has those last that are short of pods: if their rollout never ends, no others wait for it.
 	workloads []*restartable
 	budgets   []policyv1.PodDisruptionBudget
@@ -86,7 +88,7 @@ type restartTurns struct {
 }
 
 // restartTurns reads workloads and budgets. The rollout of a workload that was restarted with a stamp lasts until all its pods are available.
-func (r Rotation) restartTurns(ctx context.Context, stamp string) (*restartTurns, error) {
+func (r Client) restartTurns(ctx context.Context, stamp string) (*restartTurns, error) {
 	all, err := r.workloads(ctx, metav1.NamespaceAll)
 	if err != nil {
 		return nil, err
@@ -102,9 +104,9 @@ func (r Rotation) restartTurns(ctx context.Context, stamp string) (*restartTurns
 	}
 	list, err := r.all.PolicyV1().PodDisruptionBudgets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, apiError("list pod disruption budgets", err)
+		return nil, kube.APIError("list pod disruption budgets", err)
 	}
-	return &restartTurns{rotation: r, workloads: slices.Concat(whole, short), budgets: list.Items, read: map[string][]restartBudget{}}, nil
+	return &restartTurns{client: r, workloads: slices.Concat(whole, short), budgets: list.Items, read: map[string][]restartBudget{}}, nil
 }
 
 // budgetsIn reads the pods of a namespace once, and only if it has budgets.
@@ -119,8 +121,8 @@ func (t *restartTurns) budgetsIn(ctx context.Context, namespace string) ([]resta
 		}
 		if pods == nil {
 			var err error
-			if pods, err = t.rotation.all.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{}); err != nil {
-				return nil, apiError("list pods of namespace "+namespace, err)
+			if pods, err = t.client.all.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{}); err != nil {
+				return nil, kube.APIError("list pods of namespace "+namespace, err)
 			}
 		}
 		t.read[namespace] = append(t.read[namespace], newRestartBudget(&t.budgets[i], pods.Items, t.workloads))
@@ -140,7 +142,7 @@ func (t *restartTurns) restart(ctx context.Context, w *restartable, patch []byte
 		}
 	}
 	w.rolling = true
-	if err := apiError("restart "+w.ref.String(), w.patch(ctx, patch)); !fault.Is(err, fault.NotFound) {
+	if err := kube.APIError("restart "+w.ref.String(), w.patch(ctx, patch)); !fault.Is(err, fault.NotFound) {
 		return "", err
 	}
 	return "", nil
@@ -148,7 +150,7 @@ func (t *restartTurns) restart(ctx context.Context, w *restartable, patch []byte
 
 // newRestartBudget finds the workloads of a budget by their templates and by their pods, to which operators add labels.
 func newRestartBudget(b *policyv1.PodDisruptionBudget, pods []corev1.Pod, workloads []*restartable) restartBudget {
-	ready := slices.DeleteFunc(matching(b, pods), func(p *corev1.Pod) bool { return !podServes(p) })
+	ready := slices.DeleteFunc(kube.PodsOfBudget(b, pods), func(p *corev1.Pod) bool { return !podServes(p) })
 	out := restartBudget{name: b.Namespace + "/" + b.Name, ready: map[*restartable]int{}}
 	if b.Status.ObservedGeneration >= b.Generation { // its status may still count a pod that has just ended
 		out.room = max(min(int(b.Status.DisruptionsAllowed), len(ready)-int(b.Status.DesiredHealthy)), 0)

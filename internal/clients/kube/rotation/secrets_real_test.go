@@ -1,6 +1,6 @@
 //go:build systems
 
-package kube_test
+package rotation_test
 
 import (
 	"fmt"
@@ -17,15 +17,17 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/clients/kube/rotation"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // compacting returns a client whose lists have pages of five, and cannot be continued once a Secret was patched: the API server answers so when
 // the writes last until etcd is compacted.
-func (p realPlane) compacting(t *testing.T, compacted *atomic.Bool) kube.Rotation {
+func (p realPlane) compacting(t *testing.T, compacted *atomic.Bool) rotation.Client {
 	t.Helper()
-	target := mustHave(url.Parse(p.config.Host))(t)
-	forward := &httputil.ReverseProxy{Transport: mustHave(rest.TransportFor(p.config))(t), Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }}
+	target := kubetest.Must(url.Parse(p.config.Host))(t)
+	forward := &httputil.ReverseProxy{Transport: kubetest.Must(rest.TransportFor(p.config))(t), Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		query := r.URL.Query()
 		switch {
@@ -45,15 +47,15 @@ func (p realPlane) compacting(t *testing.T, compacted *atomic.Bool) kube.Rotatio
 	t.Cleanup(server.Close)
 	kubeconfig := fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Config", "current-context": "c",
 		"clusters": [{"name": "c", "cluster": {"server": %q}}], "contexts": [{"name": "c", "context": {"cluster": "c"}}]}`, server.URL)
-	return mustHave(kube.NewRotation(mustHave(kube.New(secrets.NewValue(kubeconfig), kube.Options{Timeout: patience}))(t)))(t)
+	return kubetest.Must(rotation.New(kubetest.Must(kube.New(secrets.NewValue(kubeconfig), kube.Options{Timeout: kubetest.Patience}))(t)))(t)
 }
 
 func (p realPlane) rewritesManySecrets(t *testing.T) {
 	ctx, all := t.Context(), p.objects.CoreV1().Secrets(metav1.NamespaceDefault)
 	for i := range 12 {
-		mustHave(all.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("many-", i)}}, metav1.CreateOptions{}))(t)
+		kubetest.Must(all.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("many-", i)}}, metav1.CreateOptions{}))(t)
 	}
-	list := mustHave(p.objects.CoreV1().Secrets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{}))(t)
+	list := kubetest.Must(p.objects.CoreV1().Secrets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{}))(t)
 	p.restart(encryptWith("c-newer", "b-new"))
 	var compacted atomic.Bool
 	r := p.compacting(t, &compacted)

@@ -1,4 +1,4 @@
-package kube
+package rotation
 
 import (
 	"bytes"
@@ -6,16 +6,20 @@ import (
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // ReplaceExtensionTrust returns nil when extension API servers are told to accept the current authority and not the former one, both as PEM. It
 // deletes a list that has the former one, so no API server may accept that any more. Error: NotYet until the API servers have written a new list.
-func (r Rotation) ReplaceExtensionTrust(ctx context.Context, former, current []byte) error {
+func (r Client) ReplaceExtensionTrust(ctx context.Context, former, current []byte) error {
 	const op = "renew ConfigMap kube-system/" + cluster.ExtensionTrust
 	maps := r.all.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	m, err := maps.Get(ctx, cluster.ExtensionTrust, metav1.GetOptions{})
@@ -28,7 +32,7 @@ func (r Rotation) ReplaceExtensionTrust(ctx context.Context, former, current []b
 			return nil
 		}
 	}
-	if err := apiError(op, err); err != nil && !fault.Is(err, fault.NotFound, fault.Conflict) {
+	if err := kube.APIError(op, err); err != nil && !fault.Is(err, fault.NotFound, fault.Conflict) {
 		return err
 	}
 	return fault.New(fault.NotYet, op, "the API servers have not yet rewritten it with only the new CA")
@@ -36,15 +40,15 @@ func (r Rotation) ReplaceExtensionTrust(ctx context.Context, former, current []b
 
 // DeleteBootstrapToken deletes the Secret of a bootstrap token, and returns the names of those that are neither this nor the current one. API
 // servers remember a token for ten seconds.
-func (r Rotation) DeleteBootstrapToken(ctx context.Context, former, current secrets.Value) ([]string, error) {
+func (r Client) DeleteBootstrapToken(ctx context.Context, former, current secrets.Value) ([]string, error) {
 	const op = "delete the old bootstrap token"
 	all := r.metadata.Resource(secretsResource).Namespace(metav1.NamespaceSystem)
-	if err := apiError(op, all.Delete(ctx, tokenSecret(former), metav1.DeleteOptions{})); err != nil && !fault.Is(err, fault.NotFound) {
+	if err := kube.APIError(op, all.Delete(ctx, tokenSecret(former), metav1.DeleteOptions{})); err != nil && !fault.Is(err, fault.NotFound) {
 		return nil, err
 	}
 	list, err := all.List(ctx, metav1.ListOptions{FieldSelector: "type=" + string(corev1.SecretTypeBootstrapToken)})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, kube.APIError(op, err)
 	}
 	var others []string
 	for _, s := range list.Items {
@@ -57,10 +61,10 @@ func (r Rotation) DeleteBootstrapToken(ctx context.Context, former, current secr
 
 // Revoke deletes the Secrets of revoked bootstrap tokens. After a revoked authority it deletes the list that extension API servers trust, which
 // the API servers write again. Safe to repeat.
-func (r Rotation) Revoke(ctx context.Context, revoked cluster.Revoked) error {
+func (r Client) Revoke(ctx context.Context, revoked cluster.Revoked) error {
 	var errs []error
 	deleted := func(what string, err error) {
-		if err := apiError("delete "+what, err); !fault.Is(err, fault.NotFound) {
+		if err := kube.APIError("delete "+what, err); !fault.Is(err, fault.NotFound) {
 			errs = append(errs, err)
 		}
 	}
@@ -78,4 +82,30 @@ func (r Rotation) Revoke(ctx context.Context, revoked cluster.Revoked) error {
 func tokenSecret(token secrets.Value) string {
 	id, _, _ := bytes.Cut(token.Reveal(), []byte("."))
 	return cluster.TokenSecretPrefix + string(id)
+}
+
+// Accepts reports whether the API server authenticates a client with a credential of a secret: a bootstrap token, or for the aggregator's
+// authority a certificate with its key, as PEM. It is false only if the API server has answered so.
+func (r Client) Accepts(ctx context.Context, name cluster.SecretName, credential secrets.Value) (bool, error) {
+	op := "try a credential of " + string(name)
+	config := rest.AnonymousClientConfig(r.config)
+	if name == cluster.BootstrapToken {
+		config.BearerToken = string(credential.Reveal())
+	} else {
+		config.CertData, config.KeyData = credential.Reveal(), credential.Reveal()
+	}
+	config.Wrap(kube.NoRetries)
+	all, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return false, fault.New(fault.Internal, op, "it cannot be used")
+	}
+	// The aggregator names the user for whom it asks. This one has no permissions, and the answer is the same without them.
+	err = all.CoreV1().RESTClient().Get().AbsPath("/api").SetHeader("X-Remote-User", "ichor:rotation").Do(ctx).Error()
+	switch {
+	case err == nil || apierrors.IsForbidden(err):
+		return true, nil
+	case apierrors.IsUnauthorized(err):
+		return false, nil
+	}
+	return false, kube.APIError(op, err)
 }

@@ -1,4 +1,4 @@
-package kube
+package gate
 
 import (
 	"context"
@@ -9,14 +9,30 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/gatecel"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
+
+const canary = "s3cr3t-c4n4ry"
+
+func against(t *testing.T, kubeconfig secrets.Value) Checker {
+	t.Helper()
+	c, err := kube.New(kubeconfig, kube.Options{Timeout: 3 * time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return Checker{API: c}
+}
 
 // serving is an API with deployments, secrets and nodes.
 func serving(t *testing.T) http.HandlerFunc {
@@ -66,10 +82,10 @@ func serving(t *testing.T) http.HandlerFunc {
 		case "/api/v1/nodes":
 			body = list("v1", "NodeList", object("v1", "Node", "", "n1", nil))
 		case "/apis/metrics.k8s.io/v1":
-			answer(t, http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "no backend")(rw, r)
+			kubetest.Refusal(t, http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "no backend")(rw, r)
 			return
 		default:
-			answer(t, http.StatusNotFound, metav1.StatusReasonNotFound, "not found")(rw, r)
+			kubetest.Refusal(t, http.StatusNotFound, metav1.StatusReasonNotFound, "not found")(rw, r)
 			return
 		}
 		if err := json.NewEncoder(rw).Encode(body); err != nil {
@@ -139,7 +155,7 @@ func TestGateExpressions(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			tc.gate.Name = "g"
-			err := against(t, serving(t)).Health.Gate(t.Context(), tc.gate)
+			err := against(t, kubetest.Serve(t, serving(t))).Gate(t.Context(), tc.gate)
 			if fault.KindOf(err) != tc.kind {
 				t.Fatalf("got %q, want %q: %v", fault.KindOf(err), tc.kind, err)
 			}
@@ -158,7 +174,7 @@ func TestGateStopsWithItsCaller(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := evaluate(ctx, "gate g", program, &emptyObject); fault.KindOf(err) != fault.Unavailable {
+	if _, err := evaluate(ctx, "gate g", program, &unstructured.Unstructured{Object: map[string]any{}}); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("%s: %v", fault.KindOf(err), err)
 	}
 }
@@ -182,7 +198,7 @@ func TestGateURL(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	c := against(t, serving(t))
+	c := against(t, kubetest.Serve(t, serving(t)))
 	for _, tc := range []struct {
 		url    string
 		status int
@@ -205,7 +221,7 @@ func TestGateURL(t *testing.T) {
 		{"file:///etc/passwd", 0, fault.Invalid, "not one of http or https"},
 		{s.URL + "/ok", 100, fault.Invalid, "100 is not a final HTTP status"},
 	} {
-		err := c.Health.Gate(t.Context(), upgradeplan.Gate{Name: "g", URL: tc.url, Status: tc.status})
+		err := c.Gate(t.Context(), upgradeplan.Gate{Name: "g", URL: tc.url, Status: tc.status})
 		if fault.KindOf(err) != tc.kind || err != nil && (!strings.Contains(err.Error(), tc.says) || strings.Contains(err.Error(), canary)) {
 			t.Errorf("%s: %q: %v", tc.url, fault.KindOf(err), err)
 		}

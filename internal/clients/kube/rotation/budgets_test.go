@@ -1,4 +1,4 @@
-package kube
+package rotation
 
 import (
 	"strings"
@@ -106,7 +106,7 @@ func TestRestartsObeyBudgets(t *testing.T) {
 				return true, nil, nil
 			})
 			done := live.WorkloadRef{Kind: "Deployment", Namespace: "ceph", Name: tc.done}
-			out, err := Rotation{all: client}.RestartClients(t.Context(), rotationBegan, cluster.TierOthers, done)
+			out, err := Client{all: client}.RestartClients(t.Context(), rotationBegan, cluster.TierOthers, done)
 			if diff := cmp.Diff(tc.patched, patched); diff != "" {
 				t.Errorf("restarted (-want +got):\n%s", diff)
 			}

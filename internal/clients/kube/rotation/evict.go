@@ -1,4 +1,4 @@
-package kube
+package rotation
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
@@ -17,10 +18,10 @@ import (
 // EvictOldPods evicts pods of a DaemonSet that are from before its restart for a time, so that up to a quarter is being replaced: its controller
 // often takes one node at a time. Disruption budgets hold. It returns how many old pods are left to evict, which is none where the controller is as
 // fast, or where the pods are replaced by hand.
-func (r Rotation) EvictOldPods(ctx context.Context, w live.WorkloadRef, at time.Time) (int, error) {
+func (r Client) EvictOldPods(ctx context.Context, w live.WorkloadRef, at time.Time) (int, error) {
 	op := "replace the pods of " + w.String()
 	d, err := r.all.AppsV1().DaemonSets(w.Namespace).Get(ctx, w.Name, metav1.GetOptions{})
-	if err := apiError(op, err); fault.Is(err, fault.NotFound) {
+	if err := kube.APIError(op, err); fault.Is(err, fault.NotFound) {
 		return 0, nil
 	} else if err != nil {
 		return 0, err
@@ -32,7 +33,7 @@ func (r Rotation) EvictOldPods(ctx context.Context, w live.WorkloadRef, at time.
 	}
 	pods, err := r.all.CoreV1().Pods(w.Namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector)})
 	if err != nil {
-		return 0, apiError(op, err)
+		return 0, kube.APIError(op, err)
 	}
 	var old []*corev1.Pod
 	room := nodes/4 - nodes
@@ -48,7 +49,7 @@ func (r Rotation) EvictOldPods(ctx context.Context, w live.WorkloadRef, at time.
 		return len(old), nil
 	}
 	for _, p := range old[:min(max(room, 0), len(old))] { // the list is sorted, so that two callers take the same
-		if _, err := evict(ctx, r.all, p, cluster.DrainOptions{GraceSeconds: -1}); err != nil {
+		if _, err := kube.Evict(ctx, r.all, p, cluster.DrainOptions{GraceSeconds: -1}); err != nil {
 			return len(old), err
 		}
 	}

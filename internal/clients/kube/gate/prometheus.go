@@ -1,4 +1,4 @@
-package kube
+package gate
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -24,7 +25,7 @@ const (
 )
 
 // PrometheusGate is AskPrometheus at the gate's URL, or through the API server's proxy for its Service.
-func (h *Health) PrometheusGate(ctx context.Context, g upgradeplan.Gate, token secrets.Value) error {
+func (c Checker) PrometheusGate(ctx context.Context, g upgradeplan.Gate, token secrets.Value) error {
 	op := "gate " + g.Name
 	if g.Prometheus.URL != "" {
 		target, err := gateURL(op, upgradeplan.Gate{URL: g.Prometheus.QueryURL()})
@@ -37,7 +38,7 @@ func (h *Health) PrometheusGate(ctx context.Context, g upgradeplan.Gate, token s
 	if path == "" {
 		return fault.New(fault.Invalid, op, "it needs a URL, or a service as NAMESPACE/NAME:PORT")
 	}
-	return AskPrometheus(ctx, h.transport, h.all.Discovery().RESTClient().Get().AbsPath(path).URL(), g, secrets.Value{})
+	return AskPrometheus(ctx, c.API.Transport, c.API.Clientset.Discovery().RESTClient().Get().AbsPath(path).URL(), g, secrets.Value{})
 }
 
 // AskPrometheus sends the query of a gate to a target once, and returns nil if it has samples and all lie within the gate's limits. It
@@ -90,7 +91,7 @@ func (q prometheusQuery) send(ctx context.Context, through http.RoundTripper, ta
 	if err != nil {
 		return 0, nil, q.fail(fault.Invalid, "%s cannot be requested", q.server())
 	}
-	req.Header.Set("User-Agent", FieldManager)
+	req.Header.Set("User-Agent", kube.FieldManager)
 	req.Header.Set("Accept", "application/json")
 	if q.token != "" {
 		req.Header.Set("Authorization", "Bearer "+q.token)

@@ -1,4 +1,6 @@
-package kube
+// Package rotation does what the objects of a cluster need when a secret is replaced: it encrypts Secrets again, renews tokens, revokes the
+// former credentials, and restarts workloads.
+package rotation
 
 import (
 	"bytes"
@@ -13,23 +15,23 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 )
 
-// Rotation does what a cluster's objects need while one of its own secrets is replaced.
-type Rotation struct {
+// Client is for the secrets of the cluster itself.
+type Client struct {
 	all      kubernetes.Interface
-	rest     rest.Interface
 	metadata metadata.Interface
 	config   *rest.Config
 }
 
-// NewRotation makes one from a client. Error: Internal.
-func NewRotation(c *Client) (Rotation, error) {
-	objects, err := metadata.NewForConfig(metadata.ConfigFor(c.config))
+// New makes one from a connection. Error: Internal.
+func New(c *kube.Client) (Client, error) {
+	objects, err := metadata.NewForConfig(metadata.ConfigFor(c.Config))
 	if err != nil {
-		return Rotation{}, fault.New(fault.Internal, "open the Kubernetes API", "its configuration cannot be used")
+		return Client{}, fault.New(fault.Internal, "open the Kubernetes API", "its configuration cannot be used")
 	}
-	return Rotation{all: c.all, rest: c.rest, metadata: objects, config: c.config}, nil
+	return Client{all: c.Clientset, metadata: objects, config: c.Config}, nil
 }
 
 // rootCA is the ConfigMap, in each namespace, with the authority that pods trust. The controller manager keeps it up to date.
@@ -40,15 +42,15 @@ const mostNamed = 5
 
 // RootPublished returns nil when pods of every namespace are given an authority, as a PEM block. Error: NotYet, with the
 // namespaces that lack it.
-func (r Rotation) RootPublished(ctx context.Context, authority []byte) error {
+func (r Client) RootPublished(ctx context.Context, authority []byte) error {
 	const op = "read the CA that pods trust"
 	spaces, err := r.all.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return apiError(op, err)
+		return kube.APIError(op, err)
 	}
 	maps, err := r.all.CoreV1().ConfigMaps(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + rootCA})
 	if err != nil {
-		return apiError(op, err)
+		return kube.APIError(op, err)
 	}
 	published := map[string]bool{}
 	for _, m := range maps.Items {
@@ -67,9 +69,9 @@ func (r Rotation) RootPublished(ctx context.Context, authority []byte) error {
 }
 
 // KubeletHeartbeat returns when the kubelet of a node has last renewed its Lease, by the node's clock; zero if it has none.
-func (r Rotation) KubeletHeartbeat(ctx context.Context, node string) (time.Time, error) {
+func (r Client) KubeletHeartbeat(ctx context.Context, node string) (time.Time, error) {
 	lease, err := r.all.CoordinationV1().Leases(corev1.NamespaceNodeLease).Get(ctx, node, metav1.GetOptions{})
-	if err := apiError("read the Lease of "+node, err); err != nil && !fault.Is(err, fault.NotFound) {
+	if err := kube.APIError("read the Lease of "+node, err); err != nil && !fault.Is(err, fault.NotFound) {
 		return time.Time{}, err
 	}
 	if err != nil || lease.Spec.RenewTime == nil {

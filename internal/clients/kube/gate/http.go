@@ -1,4 +1,4 @@
-package kube
+package gate
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
@@ -47,7 +48,7 @@ func httpGate(ctx context.Context, op string, g upgradeplan.Gate) error {
 	if err != nil {
 		return fault.New(fault.Invalid, op, "%s cannot be requested", shown)
 	}
-	req.Header.Set("User-Agent", FieldManager)
+	req.Header.Set("User-Agent", kube.FieldManager)
 	client := &http.Client{Transport: gateTransport(), CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		wanted := g.Status >= 300 && g.Status < 400
 		switch {

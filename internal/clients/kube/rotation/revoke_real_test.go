@@ -1,6 +1,6 @@
 //go:build systems
 
-package kube_test
+package rotation_test
 
 import (
 	"encoding/json"
@@ -19,17 +19,18 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/clients/kube/rotation"
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // realPlane is the API server of TestRotation.
 type realPlane struct {
-	r       kube.Rotation
+	r       rotation.Client
 	objects kubernetes.Interface
 	config  *rest.Config
 	bundle  secrets.Value
@@ -37,35 +38,24 @@ type realPlane struct {
 	restart func(func(*guest.ControlPlane))
 }
 
-// mustHave returns a function that ends the test after an error, and otherwise returns the value.
-func mustHave[T any](value T, err error) func(*testing.T) T {
-	return func(t *testing.T) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return value
-	}
-}
-
 // extensionsTrust reports whether extension API servers are told to accept an authority.
 func (p realPlane) extensionsTrust(t *testing.T, authority []byte) bool {
 	t.Helper()
-	m := mustHave(p.objects.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(t.Context(), "extension-apiserver-authentication", metav1.GetOptions{}))(t)
+	m := kubetest.Must(p.objects.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(t.Context(), "extension-apiserver-authentication", metav1.GetOptions{}))(t)
 	return strings.Contains(m.Data["client-ca-file"]+m.Data["requestheader-client-ca-file"], string(authority))
 }
 
 // An API server leaves an authority that it has dropped in the list for extension API servers.
 func (p realPlane) replacesExtensionTrust(t *testing.T) {
-	current := mustHave(talos.Authority(p.bundle, cluster.KubernetesCA))(t)
-	former := mustHave(talos.Authority(p.renewed(t, cluster.KubernetesCA), cluster.KubernetesCA))(t)
+	current := kubetest.Must(talos.Authority(p.bundle, cluster.KubernetesCA))(t)
+	former := kubetest.Must(talos.Authority(p.renewed(t, cluster.KubernetesCA), cluster.KubernetesCA))(t)
 	p.restart(func(spec *guest.ControlPlane) { spec.AcceptedCAs = slices.Concat(current, former) })
 	p.awaitExtensionTrust(t, former)
 	p.restart(func(spec *guest.ControlPlane) { spec.AcceptedCAs = current })
 	if err := p.r.ReplaceExtensionTrust(t.Context(), former, current); !fault.Is(err, fault.NotYet) {
 		t.Fatalf("the former authority was gone without a deletion: %v", err)
 	}
-	eventually(t, "the list is new", func() error { return p.r.ReplaceExtensionTrust(t.Context(), former, current) }, fault.NotYet)
+	kubetest.Eventually(t, "the list is new", func() error { return p.r.ReplaceExtensionTrust(t.Context(), former, current) }, fault.NotYet)
 	if err := p.r.ReplaceExtensionTrust(t.Context(), former, current); err != nil {
 		t.Errorf("once more: %v", err)
 	}
@@ -76,12 +66,12 @@ func (p realPlane) replacesExtensionTrust(t *testing.T) {
 
 func (p realPlane) renewed(t *testing.T, name cluster.SecretName) secrets.Value {
 	t.Helper()
-	return mustHave(machineconfig.RenewSecret(p.bundle, "v1.14", name, time.Now()))(t)
+	return kubetest.Must(machineconfig.RenewSecret(p.bundle, "v1.14", name, time.Now()))(t)
 }
 
 func (p realPlane) accepts(t *testing.T, bundle secrets.Value, name cluster.SecretName) bool {
 	t.Helper()
-	return mustHave(p.r.Accepts(t.Context(), name, mustHave(talos.Credential(bundle, name, time.Now()))(t)))(t)
+	return kubetest.Must(p.r.Accepts(t.Context(), name, kubetest.Must(talos.Credential(bundle, name, time.Now()))(t)))(t)
 }
 
 // An API server that changes from one authority to another without accepting both, as with contract v1.13, refuses the former at once. Extension
@@ -96,7 +86,7 @@ func (p realPlane) replacesAggregator(t *testing.T) {
 	if err := yaml.Unmarshal(renewed.Reveal(), &keys); err != nil {
 		t.Fatal(err)
 	}
-	former, current := mustHave(talos.Authority(p.bundle, name))(t), mustHave(talos.Authority(renewed, name))(t)
+	former, current := kubetest.Must(talos.Authority(p.bundle, name))(t), kubetest.Must(talos.Authority(renewed, name))(t)
 	p.restart(func(spec *guest.ControlPlane) {
 		spec.AggregatorCACert, spec.AggregatorCAKey = current, keys.Certs.K8sAggregator.Key
 	})
@@ -107,7 +97,7 @@ func (p realPlane) replacesAggregator(t *testing.T) {
 	if !p.extensionsTrust(t, former) {
 		t.Error("extension API servers refuse the API servers that have not changed yet")
 	}
-	eventually(t, "the list is new", func() error { return p.r.ReplaceExtensionTrust(t.Context(), former, current) }, fault.NotYet)
+	kubetest.Eventually(t, "the list is new", func() error { return p.r.ReplaceExtensionTrust(t.Context(), former, current) }, fault.NotYet)
 	if p.extensionsTrust(t, former) {
 		t.Error("extension API servers trust the former authority")
 	}
@@ -115,7 +105,7 @@ func (p realPlane) replacesAggregator(t *testing.T) {
 
 func (p realPlane) awaitExtensionTrust(t *testing.T, authority []byte) {
 	t.Helper()
-	eventually(t, "the authority is trusted", func() error {
+	kubetest.Eventually(t, "the authority is trusted", func() error {
 		if !p.extensionsTrust(t, authority) {
 			return fault.New(fault.NotYet, "read the list", "it lacks the authority")
 		}
@@ -127,10 +117,10 @@ func (p realPlane) awaitExtensionTrust(t *testing.T, authority []byte) {
 func (p realPlane) replacesBootstrapToken(t *testing.T) {
 	const name = cluster.BootstrapToken
 	renewed := p.renewed(t, name)
-	former, current := mustHave(talos.Credential(p.bundle, name, time.Now()))(t), mustHave(talos.Credential(renewed, name, time.Now()))(t)
+	former, current := kubetest.Must(talos.Credential(p.bundle, name, time.Now()))(t), kubetest.Must(talos.Credential(renewed, name, time.Now()))(t)
 	await := func(bundle secrets.Value, accepted bool) {
 		t.Helper()
-		eventually(t, "the answer to a token", func() error {
+		kubetest.Eventually(t, "the answer to a token", func() error {
 			if p.accepts(t, bundle, name) != accepted {
 				return fault.New(fault.NotYet, "try a token", "accepted is not %t", accepted)
 			}
@@ -139,7 +129,7 @@ func (p realPlane) replacesBootstrapToken(t *testing.T) {
 	}
 	await(renewed, false)
 	other := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "bootstrap-token-others"}, Type: corev1.SecretTypeBootstrapToken}
-	mustHave(p.objects.CoreV1().Secrets(metav1.NamespaceSystem).Create(t.Context(), other, metav1.CreateOptions{}))(t)
+	kubetest.Must(p.objects.CoreV1().Secrets(metav1.NamespaceSystem).Create(t.Context(), other, metav1.CreateOptions{}))(t)
 	await(p.bundle, true)
 	p.restart(func(spec *guest.ControlPlane) { spec.BootstrapToken = string(current.Reveal()) })
 	await(renewed, true)
@@ -155,12 +145,12 @@ func (p realPlane) replacesBootstrapToken(t *testing.T) {
 // What a snapshot has brought back is removed, and the API server writes its own authorities again.
 func (p realPlane) revokesAgain(t *testing.T) {
 	maps, all := p.objects.CoreV1().ConfigMaps(metav1.NamespaceSystem), p.objects.CoreV1().Secrets(metav1.NamespaceSystem)
-	current := mustHave(talos.Authority(p.bundle, cluster.KubernetesCA))(t)
-	former := mustHave(talos.Authority(p.renewed(t, cluster.KubernetesCA), cluster.KubernetesCA))(t)
-	trust := mustHave(json.Marshal(map[string]any{"data": map[string]string{"client-ca-file": string(current) + string(former)}}))(t)
-	mustHave(maps.Patch(t.Context(), cluster.ExtensionTrust, types.MergePatchType, trust, metav1.PatchOptions{}))(t)
+	current := kubetest.Must(talos.Authority(p.bundle, cluster.KubernetesCA))(t)
+	former := kubetest.Must(talos.Authority(p.renewed(t, cluster.KubernetesCA), cluster.KubernetesCA))(t)
+	trust := kubetest.Must(json.Marshal(map[string]any{"data": map[string]string{"client-ca-file": string(current) + string(former)}}))(t)
+	kubetest.Must(maps.Patch(t.Context(), cluster.ExtensionTrust, types.MergePatchType, trust, metav1.PatchOptions{}))(t)
 	token := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "bootstrap-token-former"}, Type: corev1.SecretTypeBootstrapToken}
-	mustHave(all.Create(t.Context(), token, metav1.CreateOptions{}))(t)
+	kubetest.Must(all.Create(t.Context(), token, metav1.CreateOptions{}))(t)
 	for range 2 {
 		if err := p.r.Revoke(t.Context(), cluster.Revoked{Tokens: []string{"absent", "former"}, Authorities: true}); err != nil {
 			t.Fatal(err)
@@ -169,7 +159,7 @@ func (p realPlane) revokesAgain(t *testing.T) {
 	if _, err := all.Get(t.Context(), token.Name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 		t.Errorf("the Secret of the former token: %v", err)
 	}
-	eventually(t, "the list is new", func() error {
+	kubetest.Eventually(t, "the list is new", func() error {
 		_, err := maps.Get(t.Context(), cluster.ExtensionTrust, metav1.GetOptions{})
 		return fault.Wrap(fault.NotYet, "read the list", err)
 	}, fault.NotYet)

@@ -1,4 +1,5 @@
-package kube
+// Package gate evaluates the health gates of a spec: an expression on objects, a URL, or a query of Prometheus. It changes nothing.
+package gate
 
 import (
 	"context"
@@ -15,9 +16,13 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/gatecel"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
+
+// Checker evaluates gates. Those with a URL need no API.
+type Checker struct{ API *kube.Client }
 
 // gateNames is how many objects a message names.
 const gateNames = 5
@@ -29,7 +34,7 @@ const gateNames = 5
 // is absent, as fields of a status are at first; Invalid when the gate itself is
 // wrong: neither or both kinds, an expression that does not compile, is no
 // condition or fails, a resource that the API does not serve.
-func (h *Health) Gate(ctx context.Context, g upgradeplan.Gate) error {
+func (c Checker) Gate(ctx context.Context, g upgradeplan.Gate) error {
 	op := "gate " + g.Name
 	switch {
 	case g.URL != "" && (g.Expression != "" || g.Resource != ""):
@@ -43,7 +48,7 @@ func (h *Health) Gate(ctx context.Context, g upgradeplan.Gate) error {
 	if err != nil {
 		return fault.New(fault.Invalid, op, "the expression %v", err)
 	}
-	objects, err := h.selected(ctx, op, g)
+	objects, err := c.selected(ctx, op, g)
 	if err != nil {
 		return err
 	}
@@ -115,27 +120,27 @@ func errorText(obj *unstructured.Unstructured, err error) string {
 }
 
 // selected lists the objects that a gate looks at.
-func (h *Health) selected(ctx context.Context, op string, g upgradeplan.Gate) ([]unstructured.Unstructured, error) {
-	resource, namespaced, err := h.gateResource(op, g.Resource)
+func (c Checker) selected(ctx context.Context, op string, g upgradeplan.Gate) ([]unstructured.Unstructured, error) {
+	resource, namespaced, err := c.gateResource(op, g.Resource)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := labels.Parse(g.Selector); err != nil {
 		return nil, fault.New(fault.Invalid, op, "the selector cannot be read: %s", err)
 	}
-	var objects dynamic.ResourceInterface = h.manifests.dynamic.Resource(resource)
+	var objects dynamic.ResourceInterface = c.API.Dynamic.Resource(resource)
 	switch {
 	case !namespaced && g.Namespace != "":
 		return nil, fault.New(fault.Invalid, op, "%s has no namespaces", g.Resource)
 	case namespaced && g.Namespace == "" && g.ObjectName != "":
 		return nil, fault.New(fault.Invalid, op, "an object of %s also needs a namespace", g.Resource)
 	case namespaced && g.Namespace != "":
-		objects = h.manifests.dynamic.Resource(resource).Namespace(g.Namespace)
+		objects = c.API.Dynamic.Resource(resource).Namespace(g.Namespace)
 	}
 	if g.ObjectName == "" {
 		list, err := objects.List(ctx, metav1.ListOptions{LabelSelector: g.Selector})
 		if err != nil {
-			return nil, apiError(op, err)
+			return nil, kube.APIError(op, err)
 		}
 		return list.Items, nil
 	}
@@ -147,14 +152,14 @@ func (h *Health) selected(ctx context.Context, op string, g upgradeplan.Gate) ([
 		return nil, fault.New(fault.NotYet, op, "%s %s does not exist", g.Resource, g.ObjectName)
 	}
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, kube.APIError(op, err)
 	}
 	return []unstructured.Unstructured{*obj}, nil
 }
 
 // gateResource reads "apps/v1/deployments" or "v1/pods" and asks the API whether
 // it serves that.
-func (h *Health) gateResource(op, text string) (gvr schema.GroupVersionResource, namespaced bool, err error) {
+func (c Checker) gateResource(op, text string) (gvr schema.GroupVersionResource, namespaced bool, err error) {
 	parts := strings.Split(text, "/")
 	if len(parts) < 2 || len(parts) > 3 || slices.Contains(parts, "") {
 		return gvr, false, fault.New(fault.Invalid, op, `the resource %q is not of the form "apps/v1/deployments" or "v1/pods"`, text)
@@ -164,12 +169,12 @@ func (h *Health) gateResource(op, text string) (gvr schema.GroupVersionResource,
 	if err != nil {
 		return gvr, false, fault.New(fault.Invalid, op, "the resource %q cannot be read", text)
 	}
-	served, err := h.all.Discovery().ServerResourcesForGroupVersion(version)
+	served, err := c.API.Clientset.Discovery().ServerResourcesForGroupVersion(version)
 	if apierrors.IsNotFound(err) {
 		return gvr, false, fault.New(fault.Invalid, op, "the API does not serve %s", version)
 	}
 	if err != nil {
-		return gvr, false, apiError(op, err)
+		return gvr, false, kube.APIError(op, err)
 	}
 	name := parts[len(parts)-1]
 	i := slices.IndexFunc(served.APIResources, func(r metav1.APIResource) bool { return r.Name == name })

@@ -1,4 +1,4 @@
-package kube
+package gate
 
 import (
 	"encoding/json"

@@ -1,15 +1,15 @@
-package kube
+package rotation
 
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -18,20 +18,23 @@ import (
 // templates of its users do, so that an interrupted call leaves the restarts to the next.
 const replacedAt = "ichor.dev/credentials-replaced"
 
+// Credentials is for the secrets that workloads use.
+type Credentials struct{ API *kube.Client }
+
 // EnsureCredentials is EnsureSecret for a key that pods read when they start. If it replaces a value, the workloads that name the Secret
 // roll out again, once, by their own strategy. It returns these workloads, also if nothing has changed.
-func (c *Client) EnsureCredentials(ctx context.Context, namespace, name, key string, value secrets.Value) ([]live.WorkloadRef, error) {
-	op := "ensure key " + key + " of " + describe("Secret", namespace, name)
-	api, opts := c.all.CoreV1().Secrets(namespace), metav1.UpdateOptions{FieldManager: FieldManager}
+func (c Credentials) EnsureCredentials(ctx context.Context, namespace, name, key string, value secrets.Value) ([]live.WorkloadRef, error) {
+	op := "ensure key " + key + " of Secret " + namespace + "/" + name
+	api, opts := c.API.Clientset.CoreV1().Secrets(namespace), metav1.UpdateOptions{FieldManager: kube.FieldManager}
 	s, err := api.Get(ctx, name, metav1.GetOptions{})
-	if err = apiError(op, err); fault.Is(err, fault.NotFound) || err == nil && s.Data[key] == nil {
-		return nil, c.EnsureSecret(ctx, namespace, name, key, value) // pods wait for it
+	if err = kube.APIError(op, err); fault.Is(err, fault.NotFound) || err == nil && s.Data[key] == nil {
+		return nil, c.API.EnsureSecret(ctx, namespace, name, key, value) // pods wait for it
 	}
 	if want := bytes.TrimRight(value.Reveal(), "\r\n"); err == nil && !bytes.Equal(s.Data[key], want) {
 		s.Data[key] = want
 		metav1.SetMetaDataAnnotation(&s.ObjectMeta, replacedAt, s.ResourceVersion)
 		s, err = api.Update(ctx, s, opts)
-		err = retriedConflict(apiError(op, err))
+		err = retriedConflict(kube.APIError(op, err))
 	}
 	if err != nil {
 		return nil, err
@@ -40,7 +43,7 @@ func (c *Client) EnsureCredentials(ctx context.Context, namespace, name, key str
 	if err == nil && s.Annotations[replacedAt] != "" {
 		delete(s.Annotations, replacedAt)
 		_, err = api.Update(ctx, s, opts)
-		err = retriedConflict(apiError(op, err))
+		err = retriedConflict(kube.APIError(op, err))
 	}
 	return users, err
 }
@@ -54,21 +57,15 @@ func retriedConflict(err error) error {
 }
 
 // rollOutUsers copies the annotation of a Secret, if it has one, to the workloads that name it, and returns these.
-func (c *Client) rollOutUsers(ctx context.Context, s *corev1.Secret) (users []live.WorkloadRef, _ error) {
+func (c Credentials) rollOutUsers(ctx context.Context, s *corev1.Secret) (users []live.WorkloadRef, _ error) {
 	stamp := s.Annotations[replacedAt]
-	body, err := json.Marshal(map[string]any{"spec": map[string]any{"template": map[string]any{
-		"metadata": map[string]any{"annotations": map[string]string{replacedAt: stamp}},
-	}}})
-	if err != nil {
-		return nil, fault.Wrap(fault.Internal, "restart workloads", err)
-	}
-	all, err := Rotation{all: c.all}.workloads(ctx, s.Namespace)
+	all, err := Client{all: c.API.Clientset}.workloads(ctx, s.Namespace)
 	for _, w := range all {
 		if !namesSecret(w.pods.Spec, s.Name) {
 			continue
 		}
 		if users = append(users, w.ref); stamp != "" && w.pods.Annotations[replacedAt] != stamp {
-			if err := apiError("restart "+w.ref.String(), w.patch(ctx, body)); err != nil && !fault.Is(err, fault.NotFound) {
+			if err := kube.APIError("restart "+w.ref.String(), w.patch(ctx, annotatePods(replacedAt, stamp))); err != nil && !fault.Is(err, fault.NotFound) {
 				return nil, err
 			}
 		}

@@ -1,4 +1,4 @@
-package kube
+package gate
 
 import (
 	"context"
@@ -7,15 +7,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 	"unicode"
-
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -100,7 +97,7 @@ func TestPrometheusAnswers(t *testing.T) {
 		}
 		central := httptest.NewServer(serve("/prefix/api/v1/query", "Bearer "+canary))
 		// Without TLS, client-go sends no credentials.
-		health := against(t, serve("/api/v1/namespaces/monitoring/services/prom:web/proxy/prefix/api/v1/query", "")).Health
+		health := against(t, kubetest.Serve(t, serve("/api/v1/namespaces/monitoring/services/prom:web/proxy/prefix/api/v1/query", "")))
 		for _, g := range []cluster.Gate{queryGate("", central.URL+"/prefix/"), queryGate("monitoring/prom:web/prefix", "")} {
 			err := health.PrometheusGate(t.Context(), g, secrets.NewValue([]byte(canary+"\n")))
 			text := fmt.Sprint(err)
@@ -127,7 +124,7 @@ func TestBusyPrometheusRefusesNoGate(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer busy.Close()
-	if err := new(Health).PrometheusGate(ctx, queryGate("", busy.URL), secrets.Value{}); !fault.Is(err, fault.Unavailable) {
+	if err := new(Checker).PrometheusGate(ctx, queryGate("", busy.URL), secrets.Value{}); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("%q: %v", fault.KindOf(err), err)
 	}
 }
@@ -144,7 +141,7 @@ func TestPrometheusTokenStaysOutOfMessages(t *testing.T) {
 		{echo.URL, canary + "\nsecond line", "invalid header field value"},
 		{"http://" + proc.Refusing(t), canary, "refused"},
 	} {
-		err := new(Health).PrometheusGate(t.Context(), queryGate("", c.url), secrets.NewValue([]byte(c.token)))
+		err := new(Checker).PrometheusGate(t.Context(), queryGate("", c.url), secrets.NewValue([]byte(c.token)))
 		if text := fmt.Sprint(err); !fault.Is(err, fault.Unavailable) || !strings.Contains(text, c.says) || strings.Contains(text, canary[:8]) {
 			t.Errorf("%q: %v, want %s", fault.KindOf(err), err, c.says)
 		}
@@ -159,38 +156,12 @@ func TestPrometheusServiceIsAuthenticated(t *testing.T) {
 		}
 	}))
 	defer api.Close()
-	config := strings.Replace(configFor(api.URL).RevealString(), "{server:", "{insecure-skip-tls-verify: true, server:", 1)
-	c, err := New(secrets.NewValue([]byte(config)), Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Health.PrometheusGate(t.Context(), queryGate("monitoring/prom:9090", ""), secrets.Value{}); err != nil {
+	config := strings.Replace(kubetest.Kubeconfig(api.URL).RevealString(), "{server:", "{insecure-skip-tls-verify: true, server:", 1)
+	c := against(t, secrets.NewValue([]byte(config)))
+	if err := c.PrometheusGate(t.Context(), queryGate("monitoring/prom:9090", ""), secrets.Value{}); err != nil {
 		t.Error(err)
 	}
-	if err := c.Health.PrometheusGate(t.Context(), queryGate("monitoring/prom:9090/../..", ""), secrets.Value{}); !fault.Is(err, fault.Invalid) {
+	if err := c.PrometheusGate(t.Context(), queryGate("monitoring/prom:9090/../..", ""), secrets.Value{}); !fault.Is(err, fault.Invalid) {
 		t.Errorf("a path that leaves the Service: %v", err)
-	}
-}
-
-func TestJoiningNodes(t *testing.T) {
-	created := time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
-	ready := func(status corev1.ConditionStatus, reason string, after time.Duration) []corev1.NodeCondition {
-		return []corev1.NodeCondition{{Type: corev1.NodeReady, Status: status, Reason: reason, LastTransitionTime: metav1.NewTime(created.Add(after))}}
-	}
-	for name, c := range map[string]struct {
-		conditions []corev1.NodeCondition
-		joining    bool
-	}{
-		"no status":         {nil, true},
-		"as registered":     {ready(corev1.ConditionFalse, "KubeletNotReady", -time.Second), true},
-		"never reported":    {ready(corev1.ConditionUnknown, "NodeStatusNeverUpdated", time.Minute), true},
-		"Ready at once":     {ready(corev1.ConditionTrue, "KubeletReady", 0), false},
-		"no longer Ready":   {ready(corev1.ConditionFalse, "KubeletNotReady", time.Minute), false},
-		"has stopped since": {ready(corev1.ConditionUnknown, "NodeStatusUnknown", time.Minute), false},
-	} {
-		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created)}, Status: corev1.NodeStatus{Conditions: c.conditions}}
-		if got := nodeOf(n).Joining; got != c.joining {
-			t.Errorf("%s: joining is %v", name, got)
-		}
 	}
 }

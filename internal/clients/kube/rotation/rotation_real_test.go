@@ -1,6 +1,6 @@
 //go:build systems
 
-package kube_test
+package rotation_test
 
 import (
 	"encoding/base64"
@@ -21,6 +21,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/clients/kube/rotation"
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
@@ -28,6 +29,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
 )
 
 // encryptWith makes the API server encrypt Secrets with the first of the keys, and read those of all.
@@ -76,21 +78,21 @@ func TestRotation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	url, restart := startPlane(t, old, encryptWith("a-old"))
+	url, restart := kubetest.StartPlane(t, old, encryptWith("a-old"))
 	kubeconfig, err := pki.Kubeconfig(pki.Access{Bundle: old, Cluster: "demo", TTL: time.Hour, Now: time.Now()}, url)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := kube.New(kubeconfig, kube.Options{Timeout: patience})
+	c, err := kube.New(kubeconfig, kube.Options{Timeout: kubetest.Patience})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ready := func() {
 		t.Helper()
-		eventually(t, "ready", func() error { return c.Ready(ctx) }, fault.NotYet, fault.Unavailable)
+		kubetest.Eventually(t, "ready", func() error { return c.Ready(ctx) }, fault.NotYet, fault.Unavailable)
 	}
 	ready()
-	r, err := kube.NewRotation(c)
+	r, err := rotation.New(c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,14 +139,14 @@ func TestRotation(t *testing.T) {
 	t.Run("more Secrets than a page", p.rewritesManySecrets)
 }
 
-func replacesTokens(t *testing.T, r kube.Rotation, objects kubernetes.Interface, restart func(func(*guest.ControlPlane)), old, renewed secrets.Value,
+func replacesTokens(t *testing.T, r rotation.Client, objects kubernetes.Interface, restart func(func(*guest.ControlPlane)), old, renewed secrets.Value,
 	ready func(),
 ) {
 	t.Helper()
 	ctx := t.Context()
 	// Controllers create them. Kubernetes deletes tokens of service accounts that do not exist.
 	for _, namespace := range []string{metav1.NamespaceDefault, metav1.NamespaceSystem} {
-		eventually(t, "the service account of "+namespace, func() error {
+		kubetest.Eventually(t, "the service account of "+namespace, func() error {
 			if _, err := objects.CoreV1().ServiceAccounts(namespace).Get(ctx, "default", metav1.GetOptions{}); err != nil {
 				return fault.New(fault.NotYet, "read the service account", "%v", err)
 			}
@@ -178,7 +180,7 @@ func replacesTokens(t *testing.T, r kube.Rotation, objects kubernetes.Interface,
 	}
 	token := func(other string) (out string) {
 		t.Helper()
-		eventually(t, "a token", func() error {
+		kubetest.Eventually(t, "a token", func() error {
 			s, err := all.Get(ctx, robot.Name, metav1.GetOptions{})
 			if err != nil {
 				t.Fatal(err)
@@ -224,14 +226,14 @@ func replacesTokens(t *testing.T, r kube.Rotation, objects kubernetes.Interface,
 	}
 }
 
-func restartsClients(t *testing.T, r kube.Rotation, objects kubernetes.Interface, bundle secrets.Value) {
+func restartsClients(t *testing.T, r rotation.Client, objects kubernetes.Interface, bundle secrets.Value) {
 	t.Helper()
 	ctx := t.Context()
 	authority, err := talos.Authority(bundle, cluster.KubernetesCA)
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the authority is published", func() error { return r.RootPublished(ctx, authority) }, fault.NotYet)
+	kubetest.Eventually(t, "the authority is published", func() error { return r.RootPublished(ctx, authority) }, fault.NotYet)
 	other, err := pki.NewBundle("v1.14", time.Now())
 	if err != nil {
 		t.Fatal(err)

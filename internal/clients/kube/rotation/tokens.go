@@ -1,4 +1,4 @@
-package kube
+package rotation
 
 import (
 	"context"
@@ -14,15 +14,16 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 )
 
 const opTokenKeys = "read the keys of service accounts"
 
 // acceptedKeys returns the ids of the keys whose tokens the API server accepts. There is at least one.
-func (r Rotation) acceptedKeys(ctx context.Context) (accepted []string, err error) {
-	raw, err := r.rest.Get().AbsPath("/openid/v1/jwks").Do(ctx).Raw()
+func (r Client) acceptedKeys(ctx context.Context) (accepted []string, err error) {
+	raw, err := r.all.Discovery().RESTClient().Get().AbsPath("/openid/v1/jwks").Do(ctx).Raw()
 	if err != nil {
-		return nil, apiError(opTokenKeys, err)
+		return nil, kube.APIError(opTokenKeys, err)
 	}
 	var keys struct {
 		Keys []struct {
@@ -39,7 +40,7 @@ func (r Rotation) acceptedKeys(ctx context.Context) (accepted []string, err erro
 }
 
 // TokenKeys returns the ids of the keys whose tokens the API server accepts, and that of the key with which it signs new ones.
-func (r Rotation) TokenKeys(ctx context.Context) (accepted []string, signing string, err error) {
+func (r Client) TokenKeys(ctx context.Context) (accepted []string, signing string, err error) {
 	if accepted, err = r.acceptedKeys(ctx); err != nil {
 		return nil, "", err
 	}
@@ -49,7 +50,7 @@ func (r Rotation) TokenKeys(ctx context.Context) (accepted []string, signing str
 		Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &lifetime},
 	}, metav1.CreateOptions{})
 	if err != nil {
-		return nil, "", apiError(opTokenKeys, err)
+		return nil, "", kube.APIError(opTokenKeys, err)
 	}
 	return accepted, signingKey(token.Status.Token), nil
 }
@@ -78,10 +79,10 @@ const (
 )
 
 // TokenLife returns how long running pods may use the tokens that they have now.
-func (r Rotation) TokenLife(ctx context.Context) (time.Duration, error) {
+func (r Client) TokenLife(ctx context.Context) (time.Duration, error) {
 	pods, err := r.all.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return 0, apiError("check the tokens of pods", err)
+		return 0, kube.APIError("check the tokens of pods", err)
 	}
 	life := usualTokenLife
 	for _, p := range pods.Items {
@@ -101,7 +102,7 @@ func (r Rotation) TokenLife(ctx context.Context) (time.Duration, error) {
 
 // RenewTokens removes the tokens that another key than this has signed from Secrets of service accounts, and returns the names of these
 // Secrets. The controller manager writes new ones. A restored snapshot may have tokens of several former keys.
-func (r Rotation) RenewTokens(ctx context.Context, key string) ([]string, error) {
+func (r Client) RenewTokens(ctx context.Context, key string) ([]string, error) {
 	all, err := r.tokenSecrets(ctx)
 	if err != nil {
 		return nil, err
@@ -110,7 +111,7 @@ func (r Rotation) RenewTokens(ctx context.Context, key string) ([]string, error)
 }
 
 // RenewRefusedTokens is RenewTokens for the tokens that name a key which the API server does not accept. id names the occasion.
-func (r Rotation) RenewRefusedTokens(ctx context.Context, id string) ([]string, error) {
+func (r Client) RenewRefusedTokens(ctx context.Context, id string) ([]string, error) {
 	all, err := r.tokenSecrets(ctx)
 	if err != nil || len(all) == 0 {
 		return nil, err
@@ -122,11 +123,11 @@ func (r Rotation) RenewRefusedTokens(ctx context.Context, id string) ([]string, 
 	return r.renewTokens(ctx, all, id, func(signer string) bool { return signer != "" && !slices.Contains(accepted, signer) })
 }
 
-func (r Rotation) tokenSecrets(ctx context.Context) ([]corev1.Secret, error) {
+func (r Client) tokenSecrets(ctx context.Context) ([]corev1.Secret, error) {
 	list, err := r.all.CoreV1().Secrets(metav1.NamespaceAll).List(ctx,
 		metav1.ListOptions{FieldSelector: "type=" + string(corev1.SecretTypeServiceAccountToken)})
 	if err != nil {
-		return nil, apiError("list the Secrets of service accounts", err)
+		return nil, kube.APIError("list the Secrets of service accounts", err)
 	}
 	return list.Items, nil
 }
@@ -136,7 +137,7 @@ const renewedFor = "ichor.dev/token-renewed-for"
 
 // renewTokens removes the tokens whose signer is outdated. It returns all Secrets that have lost theirs on this occasion, so that a
 // repeated call names them, too.
-func (r Rotation) renewTokens(ctx context.Context, all []corev1.Secret, occasion string, outdated func(signer string) bool) ([]string, error) {
+func (r Client) renewTokens(ctx context.Context, all []corev1.Secret, occasion string, outdated func(signer string) bool) ([]string, error) {
 	const op = "renew the tokens in Secrets"
 	body, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"annotations": map[string]string{renewedFor: occasion}}, "data": map[string]any{corev1.ServiceAccountTokenKey: nil},
@@ -147,8 +148,8 @@ func (r Rotation) renewTokens(ctx context.Context, all []corev1.Secret, occasion
 	var out []string
 	for _, s := range all {
 		if token := s.Data[corev1.ServiceAccountTokenKey]; len(token) > 0 && outdated(signingKey(string(token))) {
-			_, err := r.all.CoreV1().Secrets(s.Namespace).Patch(ctx, s.Name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
-			if err := apiError(op+": "+describe("Secret", s.Namespace, s.Name), err); err != nil && !fault.Is(err, fault.NotFound) {
+			_, err := r.all.CoreV1().Secrets(s.Namespace).Patch(ctx, s.Name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: kube.FieldManager})
+			if err := kube.APIError(op+": Secret "+s.Namespace+"/"+s.Name, err); err != nil && !fault.Is(err, fault.NotFound) {
 				return out, err
 			}
 		} else if s.Annotations[renewedFor] != occasion {

@@ -1,4 +1,4 @@
-package kube
+package rotation
 
 import (
 	"fmt"
@@ -93,7 +93,7 @@ func TestEvictOldPods(t *testing.T) {
 			evicted = append(evicted, a.(clienttesting.CreateAction).GetObject().(*policyv1.Eviction).Name)
 			return true, nil, nil
 		})
-		r := Rotation{all: all}
+		r := Client{all: all}
 		left, err := r.EvictOldPods(t.Context(), live.WorkloadRef{Kind: "DaemonSet", Namespace: d.Namespace, Name: d.Name}, at)
 		if diff := cmp.Diff(tc.evicted, evicted); diff != "" || err != nil || left != tc.left {
 			t.Errorf("%s: %d left, %v\n%s", name, left, err, diff)

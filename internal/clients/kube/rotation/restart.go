@@ -1,9 +1,9 @@
-package kube
+package rotation
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
@@ -24,23 +25,22 @@ const restartedAt = "kubectl.kubernetes.io/restartedAt"
 
 func stampOf(at time.Time) string { return at.UTC().Format(time.RFC3339) }
 
+// annotatePods is the patch that makes a workload roll out. Both texts are printable ASCII.
+func annotatePods(key, value string) []byte {
+	return fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{%q:%q}}}}}`, key, value)
+}
+
 // RestartClients restarts the workloads that may use the Kubernetes API, as `kubectl rollout restart` does, and returns them. Those are
 // the ones whose service account has permissions of its own. Programs often read the authority that they trust only when they start.
 // Workloads that were restarted for the same time are not restarted again, nor are those of done, whose owner may have taken the restart back.
 // With a tier, it takes only the workloads of that. Error: NotYet, beside those that are restarted, while disruption budgets hold others back.
-func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier, done ...live.WorkloadRef) ([]live.WorkloadRef, error) {
+func (r Client) RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier, done ...live.WorkloadRef) ([]live.WorkloadRef, error) {
 	const op = "restart clients of the Kubernetes API"
 	may, err := r.accountsWithPermissions(ctx)
 	if err != nil {
 		return nil, err
 	}
 	stamp := stampOf(at)
-	body, err := json.Marshal(map[string]any{"spec": map[string]any{"template": map[string]any{
-		"metadata": map[string]any{"annotations": map[string]string{restartedAt: stamp}},
-	}}})
-	if err != nil {
-		return nil, fault.Wrap(fault.Internal, op, err)
-	}
 	turns, err := r.restartTurns(ctx, stamp)
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster
 			continue
 		}
 		if w.pods.Annotations[restartedAt] != stamp && !slices.Contains(done, w.ref) {
-			why, err := turns.restart(ctx, w, body)
+			why, err := turns.restart(ctx, w, annotatePods(restartedAt, stamp))
 			if err != nil {
 				return out, err
 			}
@@ -102,16 +102,16 @@ func (w restartable) tier() cluster.ClientTier {
 	return cluster.TierOthers
 }
 
-func (r Rotation) workloads(ctx context.Context, namespace string) ([]*restartable, error) {
+func (r Client) workloads(ctx context.Context, namespace string) ([]*restartable, error) {
 	const op = "list workloads"
-	apps, opts := r.all.AppsV1(), metav1.PatchOptions{FieldManager: FieldManager}
+	apps, opts := r.all.AppsV1(), metav1.PatchOptions{FieldManager: kube.FieldManager}
 	var out []*restartable
 	add := func(kind string, m metav1.ObjectMeta, of *metav1.LabelSelector, pods corev1.PodTemplateSpec, how rollout, patch patchFunc) {
 		out = append(out, &restartable{live.WorkloadRef{Kind: kind, Namespace: m.Namespace, Name: m.Name}, of, pods, how, patch})
 	}
 	deployments, err := apps.Deployments(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, kube.APIError(op, err)
 	}
 	for _, d := range deployments.Items {
 		add("Deployment", d.ObjectMeta, d.Spec.Selector, d.Spec.Template, deploymentRollout(&d), func(ctx context.Context, body []byte) error {
@@ -121,7 +121,7 @@ func (r Rotation) workloads(ctx context.Context, namespace string) ([]*restartab
 	}
 	daemons, err := apps.DaemonSets(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, kube.APIError(op, err)
 	}
 	for _, d := range daemons.Items {
 		add("DaemonSet", d.ObjectMeta, d.Spec.Selector, d.Spec.Template, daemonSetRollout(&d), func(ctx context.Context, body []byte) error {
@@ -131,7 +131,7 @@ func (r Rotation) workloads(ctx context.Context, namespace string) ([]*restartab
 	}
 	sets, err := apps.StatefulSets(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, kube.APIError(op, err)
 	}
 	for _, s := range sets.Items {
 		add("StatefulSet", s.ObjectMeta, s.Spec.Selector, s.Spec.Template, statefulSetRollout(&s), func(ctx context.Context, body []byte) error {
@@ -153,15 +153,15 @@ const (
 const bootstrapping = "kubernetes.io/bootstrapping"
 
 // accountsWithPermissions returns whether a service account has permissions of its own. An empty name is that of the default one.
-func (r Rotation) accountsWithPermissions(ctx context.Context) (func(namespace, name string) bool, error) {
+func (r Client) accountsWithPermissions(ctx context.Context) (func(namespace, name string) bool, error) {
 	const op = "list permissions"
 	clusterWide, err := r.all.RbacV1().ClusterRoleBindings().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, kube.APIError(op, err)
 	}
 	inSpaces, err := r.all.RbacV1().RoleBindings(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, kube.APIError(op, err)
 	}
 	has := map[string]bool{} // by group, or by namespace and name
 	add := func(labels map[string]string, space string, subjects []rbacv1.Subject) {
