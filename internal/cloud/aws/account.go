@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/ebs"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/servicequotas"
@@ -24,7 +25,11 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/aws/prices"
+	"github.com/ichor-project/ichor/internal/cloud/aws/query"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
+	"github.com/ichor-project/ichor/internal/cloud/inventory"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -43,7 +48,7 @@ var services = map[string]string{
 
 // action returns the action of a request as policies name it: "ec2:RunInstances".
 func action(r *http.Request) string {
-	if a, ok := r.Context().Value(queryAction{}).(string); ok {
+	if a, ok := query.Action(r); ok {
 		return a
 	}
 	service := awsmiddleware.GetServiceID(r.Context())
@@ -63,14 +68,14 @@ type account struct {
 	ec2         *ec2.Client
 	elb         *elb.Client
 	ebs         *ebs.Client
-	iam         *queryClient
-	pricing     *queryClient
+	iam         *query.Client
+	pricing     *query.Client
 	sts         *sts.Client
 	quotas      *servicequotas.Client
 	s3          *s3.Client
 	calls       *httpcall.Caller
 	iamCalls    *httpcall.Caller // for IAM and S3, which do not count against the rates of EC2
-	existence   *existenceTracker
+	existence   *inventory.ExistenceTracker
 	log         *slog.Logger
 	// hadCredentials is set once their source has returned some.
 	hadCredentials atomic.Bool
@@ -99,8 +104,8 @@ func newAccount(cfg sdk.Config, o Options, client *http.Client) *account {
 		ebs: ebs.NewFromConfig(cfg, func(c *ebs.Options) {
 			c.HTTPClient, c.Retryer, c.BaseEndpoint = client, sdk.NopRetryer{}, endpoint("ebs", c.BaseEndpoint)
 		}),
-		iam:     newIAMClient(cfg, endpoint("iam", configuredEndpoint(cfg, "IAM")), client),
-		pricing: newPricingClient(cfg, endpoint("pricing", configuredEndpoint(cfg, "Pricing")), client),
+		iam:     query.IAM(cfg, endpoint("iam", query.ConfiguredEndpoint(cfg, "IAM")), client),
+		pricing: prices.NewClient(cfg, endpoint("pricing", query.ConfiguredEndpoint(cfg, "Pricing")), client),
 		sts: sts.NewFromConfig(cfg, func(c *sts.Options) {
 			c.HTTPClient, c.Retryer, c.BaseEndpoint = client, sdk.NopRetryer{}, endpoint("sts", c.BaseEndpoint)
 		}),
@@ -114,7 +119,7 @@ func newAccount(cfg sdk.Config, o Options, client *http.Client) *account {
 	}
 	a.calls = a.limitedTo(o.Rate, o.Waits.Or(DefaultWaits()))
 	a.iamCalls = a.limitedTo(o.Rate, a.calls.Waits)
-	a.existence = newExistenceTracker(a.calls.Waits.AbsenceWindow, time.Now)
+	a.existence = inventory.NewExistenceTracker(a.calls.Waits.AbsenceWindow, time.Now)
 	return a
 }
 
@@ -184,4 +189,22 @@ func (a *account) Capabilities() cloud.Capabilities {
 func (a *account) Account(ctx context.Context) (string, error) {
 	in, err := a.caller(ctx)
 	return in.account, err
+}
+
+// zoneIDLabel is where the cloud controller writes the id of a node's zone (cloud-provider-aws, LabelZoneID).
+const zoneIDLabel = "topology.k8s.aws/zone-id"
+
+// AccountLabels implements cloud.AccountLabels. Each account has its own names for the ids of zones. Any subnet of the zone
+// tells the id, and reading subnets is a right that the policies of all releases have.
+func (a *account) AccountLabels(ctx context.Context, zone string) ([]cluster.Tag, error) {
+	in := &ec2.DescribeSubnetsInput{Filters: []types.Filter{filter("availability-zone", zone)}}
+	found, err := pages(ctx, a.calls, "read the id of zone "+zone, a.ec2.DescribeSubnets, in, &in.NextToken,
+		func(out *ec2.DescribeSubnetsOutput) ([]types.Subnet, *string) { return out.Subnets, out.NextToken })
+	if err != nil && !fault.Is(err, fault.Unauthorized) {
+		return nil, err
+	}
+	if len(found) == 0 {
+		return nil, nil
+	}
+	return []cluster.Tag{{Key: zoneIDLabel, Value: sdk.ToString(found[0].AvailabilityZoneId)}}, nil
 }

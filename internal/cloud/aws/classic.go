@@ -8,6 +8,7 @@ import (
 	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/cloud/aws/query"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 )
 
@@ -26,10 +27,10 @@ func (a *account) callClassic(ctx context.Context, r httpcall.Request, out any, 
 	if err != nil {
 		return fault.Wrap(fault.Invalid, r.Op, err)
 	}
-	c := queryClient{
-		service: "elasticloadbalancing", version: "2012-06-01", http: a.http, credentials: a.credentials, url: at.URI.String(), region: a.region,
+	c := query.Client{
+		Service: "elasticloadbalancing", Version: "2012-06-01", HTTP: a.http, Credentials: a.credentials, URL: at.URI.String(), Region: a.region,
 	}
-	return a.calls.Call(ctx, r, func(ctx context.Context) error { return c.do(ctx, out, r.Action, parameters...) })
+	return a.calls.Call(ctx, r, func(ctx context.Context) error { return c.Do(ctx, out, r.Action, parameters...) })
 }
 
 func (a *account) allClassic(ctx context.Context) ([]balancerPart, error) {

@@ -12,7 +12,7 @@
 // for a while, and reading it by its id may fail with "NotFound". A terminated machine, which
 // the cloud shows for about an hour, proves that the machine is gone. Other resources count as
 // missing after they have been invisible for Capabilities.AbsenceWindow, or at once if they are
-// older than that (existenceTracker).
+// older than that (inventory.ExistenceTracker).
 //
 // Networks, gateways and groups have no client tokens. They get identity tags when they are
 // created and are found by them. If there are several with the same identity, the oldest stays.

@@ -1,14 +1,14 @@
 package aws
 
 import (
-	"fmt"
 	"net/url"
 	"testing"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-) // What the cloud does not show is not gone: not by its id, not by its tags, and
+	"github.com/ichor-project/ichor/internal/cloud/inventory"
+)
 
 // A machine that the cloud does not show is not gone, also if the instance of an earlier attempt is
 // terminated.
@@ -48,7 +48,7 @@ func TestNotFoundIsNotAbsence(t *testing.T) {
 			}}
 			p := open(t, w)
 			clock := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
-			p.existence = newExistenceTracker(window, func() time.Time { return clock })
+			p.existence = inventory.NewExistenceTracker(window, func() time.Time { return clock })
 			p.Existence = p.existence
 			if tc.seen > 0 {
 				p.existence.Seen("i-1", clock.Add(-tc.seen))
@@ -76,7 +76,7 @@ func TestMissingResource(t *testing.T) {
 	w := &fakeAPI{answer: map[string]func(url.Values) (int, string){"DescribeVpcs": gone}}
 	p := open(t, w)
 	clock := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
-	p.existence = newExistenceTracker(time.Minute, func() time.Time { return clock })
+	p.existence = inventory.NewExistenceTracker(time.Minute, func() time.Time { return clock })
 	p.Existence = p.existence
 	r := cloud.Resource{Kind: kindVPC, Key: "vpc", ID: "vpc-1"}
 	if gone, err := p.DeleteResource(t.Context(), r); gone || !fault.Is(err, fault.NotYet) {
@@ -124,58 +124,5 @@ func TestDeleteResource(t *testing.T) {
 	if gone, err := open(t, &fakeAPI{}).DeleteResource(t.Context(), cloud.Resource{Kind: kindVPC, ID: "vpc-1", Foreign: true}); gone ||
 		!fault.Is(err, fault.Unsafe) {
 		t.Errorf("foreign: %t, %v", gone, err)
-	}
-}
-
-func TestExistenceTracker(t *testing.T) {
-	now := time.Unix(1e9, 0)
-	s := newExistenceTracker(time.Minute, func() time.Time { return now })
-	absent := func(id string, want fault.Kind) {
-		t.Helper()
-		if err := s.Missing("read", id); !fault.Is(err, want) {
-			t.Errorf("%s after %s: %v, want %s", id, now.Sub(time.Unix(1e9, 0)), err, want)
-		}
-	}
-	s.Seen("old", now.Add(-time.Hour))
-	s.Seen("young", now)
-	s.Seen("confirmed", now)
-	s.Deleted("confirmed")
-	s.Seen("confirmed", now) // in an outdated answer
-	absent("old", fault.NotFound)
-	absent("young", fault.NotYet)
-	absent("unknown", fault.NotYet)
-	absent("confirmed", fault.NotFound)
-	now = now.Add(40 * time.Second)
-	absent("unknown", fault.NotYet)
-	absent("young", fault.NotYet)
-	s.Seen("back", now)
-	absent("back", fault.NotYet)
-	now = now.Add(20 * time.Second)
-	absent("unknown", fault.NotFound)
-	absent("young", fault.NotFound)
-	s.Seen("back", now) // it was only invisible
-	absent("back", fault.NotYet)
-	// A read that is too old does not count.
-	absent("twice", fault.NotYet)
-	now = now.Add(time.Hour)
-	absent("twice", fault.NotYet)
-	// Nor does one from before a create.
-	absent("made", fault.NotYet)
-	now = now.Add(50 * time.Second)
-	s.Creating("made")
-	now = now.Add(20 * time.Second)
-	absent("made", fault.NotYet)
-}
-
-func TestExistenceTrackerDropsOldEntries(t *testing.T) {
-	now := time.Unix(1e9, 0)
-	s := newExistenceTracker(time.Minute, func() time.Time { return now })
-	for n := range maxTracked + 1 {
-		s.Seen(fmt.Sprint("i-", n), now)
-	}
-	now = now.Add(time.Hour)
-	s.Seen("last", now)
-	if len(s.createdBy) > 2 {
-		t.Errorf("%d are remembered", len(s.createdBy))
 	}
 }

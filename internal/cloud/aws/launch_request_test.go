@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/inventory"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
@@ -85,7 +86,7 @@ func TestTokenOutcomes(t *testing.T) {
 				"DescribeInstances": tc.result, "RunInstances": tc.run, "TerminateInstances": answer(`<TerminateInstancesResponse/>`),
 			}}
 			p, clock := open(t, w), time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
-			p.existence = newExistenceTracker(time.Minute, func() time.Time { return clock })
+			p.existence = inventory.NewExistenceTracker(time.Minute, func() time.Time { return clock })
 			result, err := ensure(t, p, s)
 			if tc.later {
 				if !fault.Is(err, fault.Ambiguous) {

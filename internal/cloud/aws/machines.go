@@ -233,7 +233,7 @@ func ids(which []instance) []string {
 	return out
 }
 
-// machineKey is the key of a machine without an id of the cloud in the existenceTracker.
+// machineKey is the key of a machine without an id of the cloud in the inventory.ExistenceTracker.
 func machineKey(o cloud.Owner, id string) string { return "machine " + id + " of " + o.Cluster.UID }
 
 // GetMachine implements cloud.Provider. The error is NotFound for a terminated instance, NotYet
@@ -335,4 +335,27 @@ func (m *machines) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (boo
 		return false, missing
 	}
 	return true, nil
+}
+
+// RestartMachine implements cloud.Restarter. EC2 resets an instance that has not shut down within a few minutes (API reference,
+// RebootInstances). A stop and a start would change its public address.
+func (m *machines) RestartMachine(ctx context.Context, ref cloud.MachineRef) error {
+	found, err := m.GetMachine(ctx, ref)
+	if err != nil {
+		return err
+	}
+	_, err = send(ctx, m.calls, httpcall.Request{Op: "reboot instance " + found.Name, Verb: httpcall.Change}, m.ec2.RebootInstances,
+		&ec2.RebootInstancesInput{InstanceIds: []string{found.Ref.Cloud}})
+	return err
+}
+
+// StartMachine implements cloud.Starter.
+func (m *machines) StartMachine(ctx context.Context, ref cloud.MachineRef) error {
+	found, err := m.GetMachine(ctx, ref)
+	if err != nil || found.State != cloud.MachineStopped {
+		return err
+	}
+	_, err = send(ctx, m.calls, httpcall.Request{Op: "start instance " + found.Name, Verb: httpcall.Change}, m.ec2.StartInstances,
+		&ec2.StartInstancesInput{InstanceIds: []string{found.Ref.Cloud}})
+	return err
 }

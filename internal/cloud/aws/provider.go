@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/aws/prices"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/cloud/inventory"
 	"github.com/ichor-project/ichor/internal/model/catalog"
@@ -80,6 +81,7 @@ type Options struct {
 type Provider struct {
 	*inventory.Inventory[settings]
 	*httpcall.Clock
+	*prices.List
 	*account
 	*accountCheck
 	*endpoint
@@ -89,7 +91,6 @@ type Provider struct {
 	*machines
 	*machineRoles
 	*ownRoles
-	*priceList
 	*spotNotices
 }
 
@@ -101,6 +102,9 @@ var (
 	_ cloud.Cleaner        = (*Provider)(nil)
 	_ cloud.NodeLabels     = (*Provider)(nil)
 	_ cloud.AccountLabels  = (*Provider)(nil)
+	_ cloud.Priced         = (*Provider)(nil)
+	_ cloud.Restarter      = (*Provider)(nil)
+	_ cloud.Starter        = (*Provider)(nil)
 	_ cloud.Interrupter    = (*Provider)(nil)
 )
 
@@ -171,7 +175,7 @@ func newProvider(cfg sdk.Config, o Options) *Provider {
 		},
 		Clock: clock, account: a, accountCheck: &accountCheck{account: a, flavors: f, images: i, network: n},
 		endpoint: e, flavorCache: f, images: i, machines: m, machineRoles: &machineRoles{a}, spotNotices: &spotNotices{account: a},
-		priceList: &priceList{a}, ownRoles: &ownRoles{a}, issuers: &issuers{a},
+		List: &prices.List{Client: a.pricing, Calls: a.calls, Region: a.region}, ownRoles: &ownRoles{a}, issuers: &issuers{a},
 	}
 }
 

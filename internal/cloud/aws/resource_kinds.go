@@ -140,7 +140,7 @@ func toItems[T any](from []T, convert func(*T) item) []item {
 }
 
 // seen converts resources of EC2 and records that they exist.
-func seen[T any](e *existenceTracker, from []T, convert func(*T) item) []item {
+func seen[T any](e *inventory.ExistenceTracker, from []T, convert func(*T) item) []item {
 	out := toItems(from, convert)
 	for _, i := range out {
 		e.Seen(i.ID, i.CreatedAt)

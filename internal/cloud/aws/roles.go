@@ -17,10 +17,10 @@ var _ cloud.Roles = (*Provider)(nil)
 // machineRoles are the roles in the instance profiles of machines, by their ARNs.
 type machineRoles struct{ *account }
 
-// callIAM makes one call to IAM, as queryClient.do does.
+// callIAM makes one call to IAM, as query.Client.Do does.
 func (a *account) callIAM(ctx context.Context, verb httpcall.Verb, op string, out any, action string, parameters ...string) error {
 	return a.iamCalls.Call(ctx, httpcall.Request{Op: op, Action: action, Verb: verb}, func(ctx context.Context) error {
-		return a.iam.do(ctx, out, action, parameters...)
+		return a.iam.Do(ctx, out, action, parameters...)
 	})
 }
 

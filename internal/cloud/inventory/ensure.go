@@ -14,19 +14,6 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// ExistenceTracker decides whether a resource that a read did not find is really missing.
-type ExistenceTracker interface {
-	// Seen records that a resource exists and when it was created, if that is known.
-	Seen(id string, since time.Time)
-	// Creating records that a resource may exist from now on.
-	Creating(id string)
-	// Deleted records that the cloud has confirmed the deletion of a resource.
-	Deleted(id string)
-	// Missing records that a read did not find a resource. The error is NotFound if the resource
-	// does not exist, and NotYet if it may only be invisible.
-	Missing(op, id string) error
-}
-
 // Inventory implements the methods of cloud.Infrastructure that are the same for all kinds. It is
 // safe for concurrent use.
 type Inventory[D any] struct {
@@ -44,7 +31,7 @@ type Inventory[D any] struct {
 	// Fits reports whether the range of an existing network matches that of the spec.
 	Fits func(want, has string) bool
 	// Existence is needed if a kind is EventuallyConsistent.
-	Existence ExistenceTracker
+	Existence *ExistenceTracker
 	// Pause is the time between two attempts to configure a new resource.
 	Pause time.Duration
 	Log   *slog.Logger

@@ -1,4 +1,4 @@
-package aws
+package inventory
 
 import (
 	"maps"
@@ -8,11 +8,11 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
-// existenceTracker decides whether a resource that the cloud does not show is really missing,
+// ExistenceTracker decides whether a resource that the cloud does not show is really missing,
 // or only not visible yet. It is missing if it is older than window, if the cloud has confirmed
 // its deletion, or if it has been invisible for window. A new process knows nothing of these, so
 // it waits for window again.
-type existenceTracker struct {
+type ExistenceTracker struct {
 	window time.Duration
 	now    func() time.Time
 
@@ -25,15 +25,16 @@ type existenceTracker struct {
 // absence is the time of the first and of the last read that did not find a resource.
 type absence struct{ first, last time.Time }
 
-func newExistenceTracker(window time.Duration, now func() time.Time) *existenceTracker {
-	return &existenceTracker{window: window, now: now, createdBy: map[string]time.Time{}, deleted: map[string]time.Time{}, missing: map[string]absence{}}
+// NewExistenceTracker returns one that knows no resource.
+func NewExistenceTracker(window time.Duration, now func() time.Time) *ExistenceTracker {
+	return &ExistenceTracker{window: window, now: now, createdBy: map[string]time.Time{}, deleted: map[string]time.Time{}, missing: map[string]absence{}}
 }
 
 // maxTracked is the number of entries above which old ones are dropped.
 const maxTracked = 20000
 
 // Seen records that a resource exists and when it was created, if that is known.
-func (s *existenceTracker) Seen(id string, created time.Time) {
+func (s *ExistenceTracker) Seen(id string, created time.Time) {
 	now := s.now()
 	if created.IsZero() || created.After(now) {
 		created = now
@@ -55,7 +56,7 @@ func (s *existenceTracker) Seen(id string, created time.Time) {
 }
 
 // IsNew reports whether a resource is known to be younger than the window.
-func (s *existenceTracker) IsNew(id string) bool {
+func (s *ExistenceTracker) IsNew(id string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	created, known := s.createdBy[id]
@@ -63,7 +64,7 @@ func (s *existenceTracker) IsNew(id string) bool {
 }
 
 // Creating records that a resource may exist from now on. Earlier reads do not count any more.
-func (s *existenceTracker) Creating(id string) {
+func (s *ExistenceTracker) Creating(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.missing, id)
@@ -71,7 +72,7 @@ func (s *existenceTracker) Creating(id string) {
 }
 
 // Deleted records that the cloud has confirmed the deletion of a resource.
-func (s *existenceTracker) Deleted(id string) {
+func (s *ExistenceTracker) Deleted(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.deleted[id] = s.now()
@@ -79,7 +80,7 @@ func (s *existenceTracker) Deleted(id string) {
 
 // Missing records that a read did not find a resource. The error is NotFound if the resource does
 // not exist, and NotYet if it may only be invisible.
-func (s *existenceTracker) Missing(op, id string) error {
+func (s *ExistenceTracker) Missing(op, id string) error {
 	now := s.now()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,4 +1,4 @@
-package aws
+package query
 
 import (
 	"testing"
@@ -21,8 +21,8 @@ func TestIAMEndpoint(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if c := newIAMClient(cfg, configuredEndpoint(cfg, "IAM"), nil); c.url != tc.url || c.region != tc.signed {
-				t.Errorf("%s, signed for %s; want %s, %s", c.url, c.region, tc.url, tc.signed)
+			if c := IAM(cfg, ConfiguredEndpoint(cfg, "IAM"), nil); c.URL != tc.url || c.Region != tc.signed {
+				t.Errorf("%s, signed for %s; want %s, %s", c.URL, c.Region, tc.url, tc.signed)
 			}
 		})
 	}

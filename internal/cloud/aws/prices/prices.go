@@ -1,4 +1,5 @@
-package aws
+// Package prices reads the prices of instance types from the Price List Query API of AWS.
+package prices
 
 import (
 	"context"
@@ -9,46 +10,51 @@ import (
 	"strings"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/smithy-go"
 
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/aws/query"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 )
 
-var _ cloud.Priced = (*Provider)(nil)
-
-// priceList reads the Price List Query API.
-type priceList struct{ *account }
+// List has the prices in one region.
+type List struct {
+	// Client is that of NewClient. Without one there are no prices.
+	Client *query.Client
+	Calls  *httpcall.Caller
+	Region string
+}
 
 // pricingRegion finds the region in the URL of a price list or of its interface endpoint. Few regions have a price list, and each
 // refuses a signature for another region.
 var pricingRegion = regexp.MustCompile(`\bapi\.pricing\.([a-z]+(?:-[a-z]+)+-\d+)\.`)
 
-// newPricingClient returns a client for the configured URL, or else for the price list of the region's partition, which has the prices of
+// NewClient returns a client for the configured URL, or else for the price list of the region's partition, which has the prices of
 // all its regions. It is nil for GovCloud, which has none, and for the isolated partitions.
-func newPricingClient(cfg sdk.Config, configured *string, client *http.Client) *queryClient {
-	c := &queryClient{service: "pricing", http: client, credentials: cfg.Credentials, url: sdk.ToString(configured), region: cfg.Region}
+func NewClient(cfg sdk.Config, configured *string, client *http.Client) *query.Client {
+	c := &query.Client{
+		Service: "pricing", Version: "AWSPriceListService", HTTP: client, Credentials: cfg.Credentials, URL: sdk.ToString(configured), Region: cfg.Region,
+	}
 	switch {
-	case c.url != "":
-		if m := pricingRegion.FindStringSubmatch(c.url); m != nil {
-			c.region = m[1]
+	case c.URL != "":
+		if m := pricingRegion.FindStringSubmatch(c.URL); m != nil {
+			c.Region = m[1]
 		}
 	case strings.HasPrefix(cfg.Region, "cn-"):
-		c.url, c.region = "https://api.pricing.cn-northwest-1.amazonaws.com.cn/", "cn-northwest-1"
+		c.URL, c.Region = "https://api.pricing.cn-northwest-1.amazonaws.com.cn/", "cn-northwest-1"
 	case strings.HasPrefix(cfg.Region, "eusc-"):
-		c.url, c.region = "https://api.pricing.eusc-de-east-1.amazonaws.eu/", "eusc-de-east-1"
+		c.URL, c.Region = "https://api.pricing.eusc-de-east-1.amazonaws.eu/", "eusc-de-east-1"
 	case strings.HasPrefix(cfg.Region, "us-gov-"), strings.Contains(cfg.Region, "-iso"):
 		return nil
 	default:
-		c.url, c.region = "https://api.pricing.us-east-1.amazonaws.com/", "us-east-1"
+		c.URL, c.Region = "https://api.pricing.us-east-1.amazonaws.com/", "us-east-1"
 	}
 	return c
 }
 
 // Prices implements cloud.Priced, with one list for each flavor.
-func (l *priceList) Prices(ctx context.Context, flavors []string) (map[string]cloud.Price, error) {
+func (l *List) Prices(ctx context.Context, flavors []string) (map[string]cloud.Price, error) {
 	out := map[string]cloud.Price{}
-	if l.pricing == nil {
+	if l.Client == nil {
 		return out, nil
 	}
 	for _, flavor := range flavors {
@@ -74,10 +80,10 @@ type productFilter struct{ Type, Field, Value string }
 
 // products returns the entries for on-demand Linux instances of a type, each a JSON document. The filters are those of Karpenter's
 // provider for AWS.
-func (l *priceList) products(ctx context.Context, flavor string) ([]string, error) {
-	query := productQuery{ServiceCode: "AmazonEC2"}
+func (l *List) products(ctx context.Context, flavor string) ([]string, error) {
+	in := productQuery{ServiceCode: "AmazonEC2"}
 	for _, f := range [][2]string{
-		{"regionCode", l.region},
+		{"regionCode", l.Region},
 		{"instanceType", flavor},
 		{"operatingSystem", "Linux"},
 		{"preInstalledSw", "NA"},
@@ -85,54 +91,24 @@ func (l *priceList) products(ctx context.Context, flavor string) ([]string, erro
 		{"capacitystatus", "Used"},
 		{"marketoption", "OnDemand"},
 	} {
-		query.Filters = append(query.Filters, productFilter{"TERM_MATCH", f[0], f[1]})
+		in.Filters = append(in.Filters, productFilter{"TERM_MATCH", f[0], f[1]})
 	}
 	var all []string
 	for {
-		var page []string
-		var next string
-		err := l.calls.Call(ctx, httpcall.Request{Op: "read the price list", Action: "GetProducts"}, func(ctx context.Context) (err error) {
-			page, next, err = l.page(ctx, query)
-			return err
+		var page struct {
+			PriceList []string
+			NextToken string
+		}
+		err := l.Calls.Call(ctx, httpcall.Request{Op: "read the price list", Action: "GetProducts"}, func(ctx context.Context) error {
+			return l.Client.DoJSON(ctx, &page, "GetProducts", in)
 		})
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, page...)
-		if next == "" {
+		if all, in.NextToken = append(all, page.PriceList...), page.NextToken; in.NextToken == "" {
 			return all, nil
 		}
-		query.NextToken = next
 	}
-}
-
-// page sends one request. next is empty on the last page.
-func (l *priceList) page(ctx context.Context, query productQuery) (products []string, next string, err error) {
-	body, err := json.Marshal(query)
-	if err != nil {
-		return nil, "", err
-	}
-	header := http.Header{"Content-Type": {"application/x-amz-json-1.1"}, "X-Amz-Target": {"AWSPriceListService.GetProducts"}}
-	resp, answer, err := l.pricing.post(ctx, "GetProducts", header, string(body))
-	if resp == nil {
-		return nil, "", err
-	}
-	var got struct {
-		PriceList []string
-		NextToken string
-		Type      string `json:"__type"`
-		Message   string
-	}
-	if err == nil {
-		err = json.Unmarshal(answer, &got)
-	}
-	if err == nil && resp.StatusCode == http.StatusOK {
-		return got.PriceList, got.NextToken, nil
-	}
-	if err == nil { // the type of an error may begin with a namespace
-		err = &smithy.GenericAPIError{Code: got.Type[strings.LastIndexByte(got.Type, '#')+1:], Message: got.Message}
-	}
-	return nil, "", resp.wrap(resp.Header.Get("X-Amzn-Requestid"), err)
 }
 
 // hourlyPrice returns the on-demand price in products. It is false if they have none, or several.
