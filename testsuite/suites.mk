@@ -41,7 +41,7 @@ race: $(RUNNER) $(TOOLBIN)/temporal ## The same under the race detector; needs a
 # Without AWS, Git and SQLite, the worker of a first demo must refuse what needs them. Go's cache of results does not see the page that
 # the test of kine reads outside its module.
 test-slow: $(RUNNER) $(DEMO_TOOLS) # The Kubernetes client with a real API server, CI's scripts, the runner, the slim worker, and kine
-	$(call suite,-parallel 4 ./internal/clients/kube $(call below,runner ci))
+	$(call suite,-parallel 4 ./internal/clients/kube/... $(call below,runner ci))
 	$(call suite,-tags slim -run '^TestWithout' ./internal/cloud/registry ./internal/clients/gitsource ./worker/adapter)
 	GOWORK=off $(GO) test -C tools/kine -vet=off -count=1 .
 

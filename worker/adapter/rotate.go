@@ -7,7 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/clients/talos/rekey"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -20,29 +20,29 @@ var _ rotate.RotatingSecrets = Rotating{}
 
 // Renew implements rotate.RotatingSecrets.
 func (Rotating) Renew(bundle secrets.Value, contract string, name cluster.SecretName) (secrets.Value, error) {
-	return machineconfig.RenewSecret(bundle, contract, name, time.Now())
+	return rekey.RenewSecret(bundle, contract, name, time.Now())
 }
 
 // Client implements rotate.RotatingSecrets.
 func (Rotating) Client(
 	v activities.SecretVersions, name cluster.SecretName, shows rotationplan.SecretVersion, trusts []rotationplan.SecretVersion,
 ) (secrets.Value, error) {
-	return machineconfig.ClientBundle(machineconfig.Versions(v), name, shows, trusts)
+	return rekey.ClientBundle(rekey.Versions(v), name, shows, trusts)
 }
 
 // Config implements rotate.RotatingSecrets.
 func (Rotating) Config(base secrets.Value, name cluster.SecretName, v activities.SecretVersions, order []rotationplan.SecretVersion) (secrets.Value, error) {
-	return machineconfig.SetSecret(base, name, machineconfig.Versions(v), order)
+	return rekey.SetSecret(base, name, rekey.Versions(v), order)
 }
 
 // Has implements rotate.RotatingSecrets.
 func (Rotating) Has(config secrets.Value, name cluster.SecretName, v activities.SecretVersions, order []rotationplan.SecretVersion) (bool, error) {
-	return machineconfig.HasSecret(config, name, machineconfig.Versions(v), order)
+	return rekey.HasSecret(config, name, rekey.Versions(v), order)
 }
 
 // AcceptKeys implements rotate.RotatingSecrets.
 func (Rotating) AcceptKeys(base, former secrets.Value) (secrets.Value, error) {
-	return machineconfig.AcceptEncryptionKeys(base, former)
+	return rekey.AcceptEncryptionKeys(base, former)
 }
 
 // Authority implements rotate.RotatingSecrets.

@@ -41,7 +41,8 @@ spec:
   template:
     metadata: {labels: {k8s-app: boot-dns}}
     spec:
-      containers: [{name: dns, image: "registry:5000/dns:%s", args: [-conf, "%s"], %s ports: [{containerPort: 53, protocol: UDP}, {containerPort: 9153}], resources: {requests: {cpu: 100m}}}]
+      containers: [{name: dns, image: "registry:5000/dns:%s", args: [-conf, "%s"], %s
+        ports: [{containerPort: 53, protocol: UDP}, {containerPort: 9153}], resources: {requests: {cpu: 100m}}}]
 `, version, version, env),
 		"proxy": fmt.Sprintf(`apiVersion: apps/v1
 kind: DaemonSet

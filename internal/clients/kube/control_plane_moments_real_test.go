@@ -87,7 +87,8 @@ func isolatesAtEveryMoment(t *testing.T, kubeconfig secrets.Value, clientset kub
 
 	attempt := func(namespaces string, moment int) (killed bool, _ error) {
 		k := &killer{left: moment}
-		c, err := kube.New(kubeconfig, kube.Options{Timeout: kubetest.Patience, Wrap: func(next http.RoundTripper) http.RoundTripper { k.next = next; return k }})
+		wrap := func(next http.RoundTripper) http.RoundTripper { k.next = next; return k }
+		c, err := kube.New(kubeconfig, kube.Options{Timeout: kubetest.Patience, Wrap: wrap})
 		if err != nil {
 			return false, err
 		}

@@ -54,7 +54,8 @@ func TestClientOfANode(t *testing.T) {
 	s.StartTLS() // its certificate is for 127.0.0.1
 	defer s.Close()
 	authority := base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))
-	config := strings.Replace(kubetest.Kubeconfig("https://127.0.0.1:"+port).RevealString(), "cluster: {", "cluster: {certificate-authority-data: "+authority+", ", 1)
+	config := kubetest.Kubeconfig("https://127.0.0.1:" + port).RevealString()
+	config = strings.Replace(config, "cluster: {", "cluster: {certificate-authority-data: "+authority+", ", 1)
 	for node, want := range map[string]fault.Kind{"127.0.0.2": "", "": fault.Unavailable} {
 		c, err := New(secrets.NewValue([]byte(config)), Options{Timeout: 3 * time.Minute, Node: node})
 		if err != nil {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/clients/talos/rekey"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
@@ -17,11 +17,11 @@ import (
 func TestRefusedCertificate(t *testing.T) {
 	const version = "v1.14.1"
 	old := bundle(t, "v1.14")
-	next, err := machineconfig.RenewSecret(old, "v1.14", cluster.TalosCA, time.Now())
+	next, err := rekey.RenewSecret(old, "v1.14", cluster.TalosCA, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	stranger, err := machineconfig.ClientBundle(machineconfig.Versions{Old: old, New: next}, cluster.TalosCA, rotationplan.NewSecret,
+	stranger, err := rekey.ClientBundle(rekey.Versions{Old: old, New: next}, cluster.TalosCA, rotationplan.NewSecret,
 		[]rotationplan.SecretVersion{rotationplan.OldSecret})
 	if err != nil {
 		t.Fatal(err)

@@ -26,8 +26,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/role"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
+	"github.com/ichor-project/ichor/internal/clients/talos/rekey"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/people/credentials"
@@ -170,7 +170,7 @@ func TestClustersThatAreRefused(t *testing.T) {
 
 func TestRotation(t *testing.T) {
 	bound(t, func(f fleet) {
-		versions := machineconfig.Versions{Old: bundle(), New: newBundle()}
+		versions := rekey.Versions{Old: bundle(), New: newBundle()}
 		for secret, sign := range map[cluster.SecretName]func(context.Context, cluster.Ref, credentials.Person, []byte) (credentials.Certificate, error){
 			cluster.KubernetesCA: f.Kubernetes, cluster.TalosCA: f.Talos,
 		} {
@@ -186,7 +186,7 @@ func TestRotation(t *testing.T) {
 				cluster.RotationAccept: {old, next}, cluster.RotationUse: {next, old}, cluster.RotationDrop: {next},
 			} {
 				order := rotationplan.SecretsOf(phase)
-				got := with(must(machineconfig.ClientBundle(versions, secret, order[0], order)), &cluster.Rotation{Secret: secret, ControlPlanes: phase})
+				got := with(must(rekey.ClientBundle(versions, secret, order[0], order)), &cluster.Rotation{Secret: secret, ControlPlanes: phase})
 				if got.CA != strings.Join(want, "") || !accepts(want[0], parse(got.PEM), start) || got.Retiring != (want[0] == old) {
 					f.Errorf("%s, %s: %+v", secret, phase, got)
 				}

@@ -8,23 +8,21 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
-
-	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 )
 
 // holds reports whether the condition of a rule holds for the change of a path.
-func holds(c machineconfig.Condition, was, will fields, path string) bool {
+func holds(c condition, was, will fields, path string) bool {
 	removed, added := without(was[path].items, will[path].items), without(will[path].items, was[path].items)
 	switch c {
-	case machineconfig.TokensStayValid:
+	case tokensStayValid:
 		return keepTokens(was, will) == ""
-	case machineconfig.KubePrismStays:
+	case kubePrismStays:
 		return was.kubePrismPort() == "" || was.kubePrismPort() == will.kubePrismPort()
-	case machineconfig.HostForwardsDNS:
+	case hostForwardsDNS:
 		return was.hostForwardsDNS() && will.hostForwardsDNS()
-	case machineconfig.OnlyAdds:
+	case onlyAdds:
 		return will.at(path) != nil && len(removed) == 0
-	case machineconfig.AddsOrRemoves:
+	case addsOrRemoves:
 		return len(removed) == 0 || len(added) == 0
 	}
 	return false

@@ -23,7 +23,7 @@ func NeedsReboot(from, to secrets.Value, talosVersion string) (bool, error) {
 func KeepsAPI(from, to secrets.Value, talosVersion string) (bool, error) {
 	changes, err := changesBetween(from, to, talosVersion)
 	mayRestart := func(c live.ConfigChange) bool {
-		return c.Effect != live.ConfigAtOnce || !machineconfig.KeepsAPI(c.Path)
+		return c.Effect != live.ConfigAtOnce || !pathKeepsAPI(c.Path)
 	}
 	return err == nil && !slices.ContainsFunc(changes, mayRestart), err
 }
@@ -105,7 +105,7 @@ func configChanges(was, will fields, talosVersion string) []live.ConfigChange {
 			continue
 		}
 		a, b := was.at(path), will.at(path)
-		rule := machineconfig.RuleOf(path, talosVersion)
+		rule := ruleOf(path, talosVersion)
 		c := live.ConfigChange{Path: path, Effect: rule.Effect}
 		switch {
 		case !differ(wasAlike, willAlike, asDocument(path)): // only its form changes, for which Talos v1.13 asks for a reboot

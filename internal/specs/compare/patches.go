@@ -269,9 +269,9 @@ func (k *patchCheck) refusal(g groupChange, c live.ConfigChange) (patch, reason 
 	if g.outlastsReset(c) {
 		return patch, fmt.Sprintf("%s %s, %s", does, c.Path, keptVolumeRefusal(c))
 	}
-	rule := machineconfig.RuleOf(c.Path, k.want.Talos.Version)
+	rule := ruleOf(c.Path, k.want.Talos.Version)
 	why := rule.Why
-	if rule.Unless == machineconfig.TokensStayValid {
+	if rule.Unless == tokensStayValid {
 		rule.Instead = keepTokens(g.was, g.will)
 	}
 	if rule.Instead != "" {

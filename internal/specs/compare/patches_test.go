@@ -124,7 +124,7 @@ func TestEffectsOfPatches(t *testing.T) {
 			}
 		})
 	}
-	if rule := machineconfig.RuleOf("LaterConfig[a].b", v14); rule.Effect != live.ConfigReboot {
+	if rule := ruleOf("LaterConfig[a].b", v14); rule.Effect != live.ConfigReboot {
 		t.Errorf("an unknown path: %+v", rule)
 	}
 }

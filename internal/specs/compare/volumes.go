@@ -54,7 +54,7 @@ func Fit(running, wanted secrets.Value, encrypted map[string]bool) (config secre
 
 // replaces reports whether a change is made by replacing machines.
 func replaces(c live.ConfigChange) bool {
-	return c.Effect == live.ConfigNewMachine && machineconfig.RuleOf(c.Path, "").Why == ""
+	return c.Effect == live.ConfigNewMachine && ruleOf(c.Path, "").Why == ""
 }
 
 // followsVolume reports whether a path turns the encryption of a volume on or off that is so already, or that of a system volume

@@ -21,7 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/kube/rotation"
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/clients/talos/rekey"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
@@ -66,7 +66,7 @@ func (p realPlane) replacesExtensionTrust(t *testing.T) {
 
 func (p realPlane) renewed(t *testing.T, name cluster.SecretName) secrets.Value {
 	t.Helper()
-	return kubetest.Must(machineconfig.RenewSecret(p.bundle, "v1.14", name, time.Now()))(t)
+	return kubetest.Must(rekey.RenewSecret(p.bundle, "v1.14", name, time.Now()))(t)
 }
 
 func (p realPlane) accepts(t *testing.T, bundle secrets.Value, name cluster.SecretName) bool {

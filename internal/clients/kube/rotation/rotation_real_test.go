@@ -23,8 +23,8 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/clients/kube/rotation"
 	"github.com/ichor-project/ichor/internal/clients/talos"
-	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
+	"github.com/ichor-project/ichor/internal/clients/talos/rekey"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -74,7 +74,7 @@ func TestRotation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	renewed, err := machineconfig.RenewSecret(old, "v1.14", cluster.ServiceAccountKey, time.Now())
+	renewed, err := rekey.RenewSecret(old, "v1.14", cluster.ServiceAccountKey, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

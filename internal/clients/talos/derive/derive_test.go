@@ -23,6 +23,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/clients/talos/rekey"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -69,9 +70,9 @@ func nodesToDerive(t *testing.T, v configtest.Version, rotated []cluster.SecretN
 		bases[req.Role] = mustHave(machineconfig.RenderBase(req))(t)
 	}
 	for _, name := range rotated {
-		both := machineconfig.Versions{Old: req.Bundle, New: mustHave(machineconfig.RenewSecret(req.Bundle, v.Contract, name, configtest.Now))(t)}
+		both := rekey.Versions{Old: req.Bundle, New: mustHave(rekey.RenewSecret(req.Bundle, v.Contract, name, configtest.Now))(t)}
 		for role := range bases {
-			bases[role] = mustHave(machineconfig.SetSecret(bases[role], name, both, rotationplan.SecretsOf(cluster.RotationDrop)))(t)
+			bases[role] = mustHave(rekey.SetSecret(bases[role], name, both, rotationplan.SecretsOf(cluster.RotationDrop)))(t)
 		}
 		req.Bundle = both.New
 	}

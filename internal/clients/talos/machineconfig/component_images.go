@@ -86,7 +86,7 @@ func Rebase(req RenderRequest) (secrets.Value, error) {
 	if err != nil || !changed {
 		return req.Base, err
 	}
-	if message := validateConfig(cfg); message != "" {
+	if message := Validate(cfg); message != "" {
 		return secrets.Value{}, fault.New(fault.Invalid, op, "%s", message)
 	}
 	raw, err := Encode(cfg)

@@ -67,7 +67,7 @@ func ReplaceAdmins(base secrets.Value, spec cluster.Spec, former []string) (secr
 	if err != nil {
 		return secrets.Value{}, fault.New(fault.Internal, op, "%s", Explain(err))
 	}
-	if message := validateConfig(out); message != "" {
+	if message := Validate(out); message != "" {
 		return secrets.Value{}, fault.New(fault.Invalid, op, "%s", message)
 	}
 	raw, err := Encode(out)

@@ -62,7 +62,7 @@ func firstDocument(cfg coreconfig.Provider, on cluster.Cloud) (coreconfig.Provid
 	if err != nil {
 		return nil, fault.New(fault.Internal, op, "%s", Explain(err))
 	}
-	if message := validateConfig(one); message != "" {
+	if message := Validate(one); message != "" {
 		return nil, fault.New(fault.Invalid, op, "%s", message)
 	}
 	return one, nil

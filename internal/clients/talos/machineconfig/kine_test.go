@@ -11,7 +11,6 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/validate"
-	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -103,7 +102,8 @@ func TestKineIsNowhereElse(t *testing.T) {
 	}
 }
 
-func TestKineOutlastsChangesOfTheBase(t *testing.T) {
+// KineOutlasts moves a base config with kine to another version, and then changes it. It is for the test that imports package rekey.
+func KineOutlasts(t *testing.T, change func(t *testing.T, req RenderRequest, base secrets.Value) secrets.Value) {
 	for _, v := range versions {
 		t.Run(v.contract, func(t *testing.T) {
 			must := succeeds[secrets.Value](t)
@@ -113,14 +113,10 @@ func TestKineOutlastsChangesOfTheBase(t *testing.T) {
 			}
 			before := load(t, req.Base.Reveal())
 			req.Pinned.KubernetesVersion = "v1.35.2"
-			base := must(Rebase(req))
-			for _, name := range rotatable(v.contract) {
-				both := Versions{Old: req.Bundle, New: must(RenewSecret(req.Bundle, v.contract, name, now))}
-				base = must(SetSecret(base, name, both, rotationplan.SecretsOf(cluster.RotationDrop)))
-			}
+			base := change(t, req, must(Rebase(req)))
 			wantKine(t, base, testKine("a"))
-			if change := changesKine(before, load(t, base.Reveal())); change != "" {
-				t.Error(change)
+			if what := changesKine(before, load(t, base.Reveal())); what != "" {
+				t.Error(what)
 			}
 		})
 	}

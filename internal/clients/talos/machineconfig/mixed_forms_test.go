@@ -4,9 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 )
 
 func without(kind string) string { return "apiVersion: v1alpha1\nkind: " + kind + "\n$patch: delete\n" }
@@ -53,29 +51,13 @@ func TestMixedForms(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if message, node := validateConfig(cfg), cfg.K8sNodeConfig(); message != "" || node.Labels()["rack"] != "one" || !node.SkipNodeRegistration() {
+			if message, node := Validate(cfg), cfg.K8sNodeConfig(); message != "" || node.Labels()["rack"] != "one" || !node.SkipNodeRegistration() {
 				t.Errorf("%s; labels %v", message, node.Labels())
 			}
 			req.Spec.Cloud.Provider, req.Spec.Cloud.Pool.SHA256, req.PodsOnControlPlanes = "machines", "1", true
-			if cfg = rendered(t, req); validateConfig(cfg) != "" || len(cfg.K8sNodeConfig().Taints()) > 0 {
-				t.Errorf("a control plane for pods: %s; taints %v", validateConfig(cfg), cfg.K8sNodeConfig().Taints())
+			if cfg = rendered(t, req); Validate(cfg) != "" || len(cfg.K8sNodeConfig().Taints()) > 0 {
+				t.Errorf("a control plane for pods: %s; taints %v", Validate(cfg), cfg.K8sNodeConfig().Taints())
 			}
 		})
-	}
-}
-
-// A control plane whose patches remove the list of encryption keys gets no new key.
-func TestEncryptionKeyInTheOlderField(t *testing.T) {
-	both := renewed(t, "v1.14", cluster.EncryptionKey)
-	old, err := pki.LoadBundle(both.Old, now)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, field := range []string{"secretboxEncryptionSecret", "aescbcEncryptionSecret"} {
-		req := mixed(t, "v1.14", without("KubeEtcdEncryptionConfig"), "cluster: {"+field+": '"+old.Secrets.SecretboxEncryptionSecret+"'}")
-		req.Bundle = both.New
-		if has, err := HasSecret(mustRender(t, req).UserData, cluster.EncryptionKey, both, rotationplan.SecretsOf(cluster.RotationDrop)); err != nil || has {
-			t.Errorf("%s: %v, %v", field, has, err)
-		}
 	}
 }

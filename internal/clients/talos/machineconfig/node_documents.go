@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
@@ -255,4 +256,15 @@ func dnsLabel(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-'
 	})
+}
+
+// privatePath returns entries of /etc/hosts that give the endpoint's name its private addresses. KubePrism resolves the name by that file,
+// as do pods in the host's network, so certificates and the endpoint stay the same for nodes and for administrators.
+func (req RenderRequest) privatePath() (docs []config.Document) {
+	for _, address := range req.EndpointPrivate {
+		host := netdoc.NewStaticHostConfigV1Alpha1(address)
+		host.Hostnames = req.EndpointHosts
+		docs = append(docs, host)
+	}
+	return docs
 }

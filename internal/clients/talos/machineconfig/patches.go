@@ -231,9 +231,9 @@ func (m runtimeMode) String() string        { return map[bool]string{false: "clo
 func (m runtimeMode) RequiresInstall() bool { return m.metal }
 func (runtimeMode) InContainer() bool       { return false }
 
-// validateConfig returns why a node would refuse a config, or nothing. It leaves out the versions of Kubernetes, which machinery would
+// Validate returns why a node would refuse a config, or nothing. It leaves out the versions of Kubernetes, which machinery would
 // hold against its own version of Talos.
-func validateConfig(cfg config.Provider) string { return validateIn(runtimeMode{}, cfg) }
+func Validate(cfg config.Provider) string { return validateIn(runtimeMode{}, cfg) }
 
 func validateIn(mode runtimeMode, cfg config.Provider) string {
 	if _, err := cfg.ValidateAsClient(mode, validation.WithLocal()); err != nil {

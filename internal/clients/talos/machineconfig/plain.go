@@ -9,34 +9,19 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	machinery "github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
-	"github.com/siderolabs/talos/pkg/machinery/config/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // plainBase generates the config of a role with the defaults of talosctl, and without a disk or an installer.
 func (req RenderRequest) plainBase(contract *coreconfig.VersionContract, net network, bundle *machinery.Bundle, kubernetes string,
 ) (coreconfig.Provider, error) {
-	const op = "render base config"
-	in, err := generate.NewInput(req.Cluster.Name, req.Endpoint, kubernetes, generate.WithVersionContract(contract), generate.WithSecretsBundle(bundle),
+	return req.generate(net, kubernetes, generate.WithVersionContract(contract), generate.WithSecretsBundle(bundle),
 		generate.WithInstallDisk(""), generate.WithInstallImage(""), generate.WithDNSDomain(constants.DefaultDNSDomain), generate.WithClusterDiscovery(true))
-	if err != nil {
-		return nil, fault.New(fault.Invalid, op, "%s", Explain(err))
-	}
-	in.PodNet, in.ServiceNet = []string{net.pods.String()}, []string{net.services.String()}
-	kind := machine.TypeWorker
-	if req.Role == cluster.RoleControlPlane {
-		kind = machine.TypeControlPlane
-	}
-	cfg, err := in.Config(kind)
-	if err != nil {
-		return nil, fault.New(fault.Invalid, op, "%s", Explain(err))
-	}
-	return cfg, nil
 }
 
 // applyPlain writes the facts of a machine into a config of the plain base. An imported node keeps what it had. A machine that Ichor
@@ -138,4 +123,17 @@ func SetInstaller(cfg coreconfig.Provider, image string) (coreconfig.Provider, e
 		m.MachineInstall = nil
 	}
 	return container.New(docs...)
+}
+
+// WithInstaller returns a config that names an installer image. Error: Internal, without content, when it cannot be read.
+func WithInstaller(config secrets.Value, image string) (secrets.Value, error) {
+	cfg, err := ReadConfig(config.Reveal())
+	if err != nil || cfg.Machine() == nil || InstallerOf(cfg) == image {
+		return config, err
+	}
+	if cfg, err = SetInstaller(cfg, image); err != nil {
+		return config, fault.New(fault.Internal, "name the installer", "%s", Explain(err))
+	}
+	text, err := Encode(cfg)
+	return secrets.NewValue(text), err
 }

@@ -139,7 +139,7 @@ func Render(req RenderRequest) (Rendered, error) {
 		return out, err
 	}
 	if moved {
-		if message := validateConfig(cfg); message != "" {
+		if message := Validate(cfg); message != "" {
 			return out, fault.New(fault.Invalid, op, "%s", message)
 		}
 	}
@@ -203,7 +203,7 @@ func (req RenderRequest) base() (config.Provider, error) {
 	if req.Spec.Talos.IsPlain() {
 		return req.plainBase(contract, net, bundle, kubernetes)
 	}
-	in, err := generate.NewInput(req.Cluster.Name, req.Endpoint, kubernetes,
+	cfg, err := req.generate(net, kubernetes,
 		generate.WithVersionContract(contract),
 		generate.WithSecretsBundle(bundle),
 		generate.WithAdditionalSubjectAltNames(req.EndpointHosts),
@@ -212,16 +212,7 @@ func (req RenderRequest) base() (config.Provider, error) {
 		generate.WithInstallDisk(""),
 		generate.WithInstallImage(req.Pinned.InstallerImage))
 	if err != nil {
-		return nil, fault.New(fault.Invalid, op, "%s", Explain(err))
-	}
-	in.PodNet, in.ServiceNet = []string{net.pods.String()}, []string{net.services.String()}
-	kind := machine.TypeWorker
-	if req.Role == cluster.RoleControlPlane {
-		kind = machine.TypeControlPlane
-	}
-	cfg, err := in.Config(kind)
-	if err != nil {
-		return nil, fault.New(fault.Invalid, op, "%s", Explain(err))
+		return nil, err
 	}
 	if cfg, err = addCommonSettings(cfg, contract, net, req.Role, !catalog.Of(req.Spec.Cloud).NoController); err == nil {
 		cfg, err = req.addKine(cfg, contract)
@@ -235,7 +226,7 @@ func (req RenderRequest) base() (config.Provider, error) {
 	if err != nil {
 		return nil, fault.New(fault.Internal, op, "%s", Explain(err))
 	}
-	if message := validateConfig(out); message != "" {
+	if message := Validate(out); message != "" {
 		return nil, fault.New(fault.Invalid, op, "%s", message)
 	}
 	return out, nil
@@ -330,4 +321,21 @@ func compress(raw []byte) ([]byte, error) {
 		return nil, fault.Wrap(fault.Internal, "compress machine config", fmt.Errorf("gzip: %w", err))
 	}
 	return buf.Bytes(), nil
+}
+
+// generate runs the generator of Talos for the role of a request.
+func (req RenderRequest) generate(net network, kubernetes string, opts ...generate.Option) (cfg config.Provider, _ error) {
+	kind := machine.TypeWorker
+	if req.Role == cluster.RoleControlPlane {
+		kind = machine.TypeControlPlane
+	}
+	in, err := generate.NewInput(req.Cluster.Name, req.Endpoint, kubernetes, opts...)
+	if err == nil {
+		in.PodNet, in.ServiceNet = []string{net.pods.String()}, []string{net.services.String()}
+		cfg, err = in.Config(kind)
+	}
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "render base config", "%s", Explain(err))
+	}
+	return cfg, nil
 }

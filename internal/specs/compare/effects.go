@@ -1,4 +1,4 @@
-package machineconfig
+package compare
 
 import (
 	"regexp"
@@ -9,10 +9,10 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
-// PathRule says what a change of a path of a machine config needs.
-type PathRule struct {
+// pathRule says what a change of a path of a machine config needs.
+type pathRule struct {
 	Effect live.ConfigEffect
-	// Why is the reason for a refusal. Without one, a path that needs a new machine gets one; see WithMachineSettings.
+	// Why is the reason for a refusal. Without one, a path that needs a new machine gets one; see machineconfig.WithMachineSettings.
 	Why string
 	// Existing means that the rule is for changes within a document. A whole document comes and goes at once.
 	Existing bool
@@ -23,7 +23,7 @@ type PathRule struct {
 	// Restorable means that a path that was deleted can come back, with a reboot.
 	Restorable bool
 	// Unless is a condition under which the change has the effect Otherwise, or takes effect at once if that is empty.
-	Unless    Condition
+	Unless    condition
 	Otherwise live.ConfigEffect
 	// Instead is the advice of a refusal, where the usual one would not help.
 	Instead string
@@ -34,21 +34,21 @@ type PathRule struct {
 	paths string
 }
 
-// Condition is a property of a change from one machine config to another.
-type Condition int
+// condition is a property of a change from one machine config to another.
+type condition int
 
 // Conditions of rules. The zero value never holds.
 const (
-	// TokensStayValid holds if the API server still accepts the issuer and an audience of the tokens that it has signed.
-	TokensStayValid Condition = iota + 1
-	// KubePrismStays holds if KubePrism keeps its port, or was off.
-	KubePrismStays
-	// HostForwardsDNS holds if CoreDNS asks the host before and after the change, and so knows no name servers itself.
-	HostForwardsDNS
-	// OnlyAdds holds if the path is new, or a list that keeps its elements.
-	OnlyAdds
-	// AddsOrRemoves holds for a list in which no element is changed.
-	AddsOrRemoves
+	// tokensStayValid holds if the API server still accepts the issuer and an audience of the tokens that it has signed.
+	tokensStayValid condition = iota + 1
+	// kubePrismStays holds if KubePrism keeps its port, or was off.
+	kubePrismStays
+	// hostForwardsDNS holds if CoreDNS asks the host before and after the change, and so knows no name servers itself.
+	hostForwardsDNS
+	// onlyAdds holds if the path is new, or a list that keeps its elements.
+	onlyAdds
+	// addsOrRemoves holds for a list in which no element is changed.
+	addsOrRemoves
 )
 
 const trusted = "nodes and clients trust the current value; ichor rotate replaces CAs and keys"
@@ -60,7 +60,7 @@ const trusted = "nodes and clients trust the current value; ichor rotate replace
 // are sized, encrypted and formatted only while they are empty, and opened only by one of their present keys (controllers/block).
 // Running pods keep the resolv.conf, the CPUs and the ConfigMaps with which they started, and Talos never unloads a kernel module.
 // With registerWithFQDN a node may register under another name. Flags that Talos keeps for itself never take effect, so that none is fixed.
-var pathRules = []PathRule{
+var pathRules = []pathRule{
 	{Effect: live.ConfigAtOnce, paths: `debug
 		machine.acceptedCAs machine.certSANs machine.controlPlane machine.install machine.kernel machine.kubelet machine.logging
 		machine.network machine.nodeAnnotations machine.nodeLabels machine.nodeTaints machine.pods machine.registries
@@ -97,8 +97,8 @@ var pathRules = []PathRule{
 		ResolverConfig.hostDNS.enabled ResolverConfig.hostDNS.forwardKubeDNSToHost
 		machine.kubelet.extraArgs.cpu-manager-policy machine.kubelet.extraConfig.cpuManagerPolicy
 		KubeletConfig.extraArgs.cpu-manager-policy KubeletConfig.config.cpuManagerPolicy`},
-	{Effect: live.ConfigReboot, Unless: HostForwardsDNS, paths: `machine.network.nameservers ResolverConfig.nameservers`},
-	{Effect: live.ConfigReboot, Unless: OnlyAdds, paths: `machine.kernel.modules KernelModuleConfig`},
+	{Effect: live.ConfigReboot, Unless: hostForwardsDNS, paths: `machine.network.nameservers ResolverConfig.nameservers`},
+	{Effect: live.ConfigReboot, Unless: onlyAdds, paths: `machine.kernel.modules KernelModuleConfig`},
 	{Effect: live.ConfigAtOnce, since: "v1.14", paths: `machine.baseRuntimeSpecOverrides machine.udev`},
 	{Effect: live.ConfigReboot, Existing: true, paths: `ExistingVolumeConfig ExternalVolumeConfig LVMLogicalVolumeConfig LVMVolumeGroupConfig
 		RAIDArrayConfig RawVolumeConfig SwapVolumeConfig UserVolumeConfig
@@ -116,7 +116,7 @@ var pathRules = []PathRule{
 	{Effect: live.ConfigNewMachine, Existing: true, paths: `RAIDArrayConfig.level RAIDArrayConfig.metadata RawVolumeConfig.provisioning
 		SwapVolumeConfig.provisioning UserVolumeConfig.filesystem UserVolumeConfig.provisioning UserVolumeConfig.volumeType
 		LVMLogicalVolumeConfig.type LVMLogicalVolumeConfig.mirrors LVMLogicalVolumeConfig.stripes`},
-	{Effect: live.ConfigNewMachine, Unless: AddsOrRemoves, Otherwise: live.ConfigReboot, paths: `machine.disks`},
+	{Effect: live.ConfigNewMachine, Unless: addsOrRemoves, Otherwise: live.ConfigReboot, paths: `machine.disks`},
 	{
 		Effect: live.ConfigNewMachine, Why: "the kubelet does not start with another policy than it has saved on its disk",
 		Instead: "revert it, and add a node group with that patch",
@@ -139,13 +139,13 @@ var pathRules = []PathRule{
 		KubeAPIServerCAConfig KubeAggregatorCAConfig KubeServiceAccountConfig`},
 	{Effect: live.ConfigFixed, Why: trusted, Restorable: true, paths: `cluster.etcd.ca`},
 	{
-		Effect: live.ConfigFixed, Unless: TokensStayValid, Why: "the API server would reject the tokens of running pods",
+		Effect: live.ConfigFixed, Unless: tokensStayValid, Why: "the API server would reject the tokens of running pods",
 		paths: `KubeServiceAccountConfig.issuer.issuerURL KubeServiceAccountConfig.accepted.audiences
 		cluster.apiServer.extraArgs.service-account-issuer cluster.apiServer.extraArgs.api-audiences
 		KubeAPIServerConfig.extraArgs.service-account-issuer KubeAPIServerConfig.extraArgs.api-audiences`,
 	},
 	{
-		Effect: live.ConfigFixed, Unless: KubePrismStays, Why: "kube-proxy and the CNI reach the Kubernetes API on that port",
+		Effect: live.ConfigFixed, Unless: kubePrismStays, Why: "kube-proxy and the CNI reach the Kubernetes API on that port",
 		paths: `machine.features.kubePrism KubePrismConfig`,
 	},
 	{
@@ -173,8 +173,8 @@ var pathRules = []PathRule{
 const besideAPI = `NetworkRuleConfig RoutingRuleConfig machine.nodeAnnotations machine.nodeLabels KubeNodeConfig.annotations KubeNodeConfig.labels
 	machine.logging KmsgLogConfig EventSinkConfig machine.sysctls SysctlConfig`
 
-// KeepsAPI reports whether etcd and the API server are known to keep running when a path of a machine config changes without a reboot.
-func KeepsAPI(path string) bool {
+// pathKeepsAPI reports whether etcd and the API server are known to keep running when a path of a machine config changes without a reboot.
+func pathKeepsAPI(path string) bool {
 	path = elementName.ReplaceAllString(path, "") + "."
 	return slices.ContainsFunc(strings.Fields(besideAPI), func(p string) bool { return strings.HasPrefix(path, p+".") })
 }
@@ -182,13 +182,13 @@ func KeepsAPI(path string) bool {
 // elementName is the name of a document or of an element of a list in a path.
 var elementName = regexp.MustCompile(`\[[^\]]*\]`)
 
-// RuleOf returns the rule for a path of a machine config, as live.ConfigChange has it, on a version of Talos. A path that is
+// ruleOf returns the rule for a path of a machine config, as live.ConfigChange has it, on a version of Talos. A path that is
 // not known needs a reboot.
-func RuleOf(path, talosVersion string) PathRule {
+func ruleOf(path, talosVersion string) pathRule {
 	path = elementName.ReplaceAllString(path, "") + "."
 	path = strings.ReplaceAll(path, "_", "-")     // Kubernetes takes both in the name of a flag
 	runs, _ := cluster.ParseVersion(talosVersion) // if it is not known, only the rules for all versions hold
-	best, longest := PathRule{Effect: live.ConfigReboot}, 0
+	best, longest := pathRule{Effect: live.ConfigReboot}, 0
 	for _, r := range pathRules {
 		if since, ok := cluster.ParseVersion(r.since); ok && runs.Minor < since.Minor {
 			continue

@@ -1,4 +1,4 @@
-package machineconfig
+package compare
 
 import (
 	"slices"

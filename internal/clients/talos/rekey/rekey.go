@@ -1,9 +1,11 @@
-package machineconfig
+// Package rekey replaces a secret in PKI bundles and machine configs, and finds which versions of it a config has. It contacts no node.
+package rekey
 
 import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"slices"
 	"time"
 
@@ -18,6 +20,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
@@ -145,19 +148,19 @@ func SetSecret(base secrets.Value, name cluster.SecretName, v Versions, order []
 		err = fault.New(fault.Invalid, op, "there is no secret %q", string(name))
 	}
 	if err != nil {
-		return secrets.Value{}, fault.New(fault.Invalid, op, "%s", Explain(err))
+		return secrets.Value{}, fault.New(fault.Invalid, op, "%s", machineconfig.Explain(err))
 	}
-	if message := validateConfig(next); message != "" {
+	if message := machineconfig.Validate(next); message != "" {
 		return secrets.Value{}, fault.New(fault.Invalid, op, "%s", message)
 	}
-	was, err := DigestOf(cfg)
+	was, err := machineconfig.DigestOf(cfg)
 	if err != nil {
 		return secrets.Value{}, err
 	}
-	if is, err := DigestOf(next); err != nil || is == was {
+	if is, err := machineconfig.DigestOf(next); err != nil || is == was {
 		return base, err
 	}
-	raw, err := Encode(next)
+	raw, err := machineconfig.Encode(next)
 	if err != nil {
 		return secrets.Value{}, err
 	}
@@ -326,9 +329,9 @@ func AcceptEncryptionKeys(base, former secrets.Value) (secrets.Value, error) {
 		return nil
 	})
 	if err != nil {
-		return secrets.Value{}, fault.New(fault.Invalid, op, "%s", Explain(err))
+		return secrets.Value{}, fault.New(fault.Invalid, op, "%s", machineconfig.Explain(err))
 	}
-	raw, err := Encode(next)
+	raw, err := machineconfig.Encode(next)
 	if err != nil {
 		return secrets.Value{}, err
 	}
@@ -365,8 +368,14 @@ func keysOf(box map[string]any) []encryptionKey {
 	list, _ := box["keys"].([]any)
 	out := make([]encryptionKey, 0, len(list))
 	for _, item := range list {
-		m := texts(item)
-		out = append(out, encryptionKey{m["name"], m["secret"]})
+		m, _ := item.(map[string]any)
+		text := func(field string) string {
+			if v, has := m[field]; has {
+				return fmt.Sprint(v)
+			}
+			return ""
+		}
+		out = append(out, encryptionKey{text("name"), text("secret")})
 	}
 	return out
 }

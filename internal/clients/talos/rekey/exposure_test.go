@@ -1,4 +1,4 @@
-package machineconfig
+package rekey
 
 import (
 	"reflect"
@@ -8,6 +8,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
+	"github.com/ichor-project/ichor/testsuite/fixture/configtest"
 )
 
 // Each part of a PKI bundle is new after a rotation of everything, or is named as open. That holds for parts that Talos adds, too.
@@ -17,12 +18,12 @@ func TestBundleIsReplacedOrNamed(t *testing.T) {
 		"secrets.bootstraptoken": "bootstrap-token", "secrets.secretboxencryptionsecret": "encryption-key",
 		"certs.etcd": "etcd-ca", "certs.k8saggregator": "aggregator-ca", "certs.k8sserviceaccount": "service-account-key",
 	}
-	for _, v := range versions {
-		old := testBundle(t, v.contract)
-		last, replaced := old, rotatable(v.contract)
+	for _, v := range configtest.Versions {
+		old := testBundle(t, v.Contract)
+		last, replaced := old, rotatable(v.Contract)
 		for _, name := range replaced {
 			var err error
-			if last, err = RenewSecret(last, v.contract, name, now); err != nil {
+			if last, err = RenewSecret(last, v.Contract, name, configtest.Now); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -36,7 +37,7 @@ func TestBundleIsReplacedOrNamed(t *testing.T) {
 					return e.Name == namedAs[section+"."+part]
 				})
 				if kept := reflect.DeepEqual(value, after[section][part]); kept != named {
-					t.Errorf("%s: %s.%s is kept: %t, and named: %t", v.contract, section, part, kept, named)
+					t.Errorf("%s: %s.%s is kept: %t, and named: %t", v.Contract, section, part, kept, named)
 				}
 			}
 		}

@@ -1,4 +1,4 @@
-package machineconfig
+package rekey
 
 import (
 	"crypto/x509"
@@ -9,13 +9,16 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture/configtest"
 )
 
 // renewed has an old bundle, and one with another version of a secret.
@@ -23,7 +26,7 @@ func renewed(t *testing.T, contract string, name cluster.SecretName) Versions {
 	t.Helper()
 	v := Versions{Old: testBundle(t, contract)}
 	var err error
-	if v.New, err = RenewSecret(v.Old, contract, name, now); err != nil {
+	if v.New, err = RenewSecret(v.Old, contract, name, configtest.Now); err != nil {
 		t.Fatal(err)
 	}
 	return v
@@ -31,7 +34,7 @@ func renewed(t *testing.T, contract string, name cluster.SecretName) Versions {
 
 func digest(t *testing.T, config secrets.Value) string {
 	t.Helper()
-	sum, err := Digest(config)
+	sum, err := machineconfig.Digest(config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,14 +50,14 @@ func rotatable(contract string) []cluster.SecretName {
 // A config goes through the phases and has each of them, also when a phase is set twice. In the end it is the one that would
 // have been made of the new secret, except for the name of an encryption key.
 func TestSetSecret(t *testing.T) {
-	for _, v := range versions {
-		for _, name := range rotatable(v.contract) {
+	for _, v := range configtest.Versions {
+		for _, name := range rotatable(v.Contract) {
 			for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleWorker} {
-				t.Run(v.contract+" "+string(name)+" "+string(role), func(t *testing.T) {
-					both := renewed(t, v.contract, name)
-					req := testRequest(t, v, role)
+				t.Run(v.Contract+" "+string(name)+" "+string(role), func(t *testing.T) {
+					both := renewed(t, v.Contract, name)
+					req := configtest.Request(t, v, role)
 					req.Bundle = both.Old
-					base, err := RenderBase(req)
+					base, err := machineconfig.RenderBase(req)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -69,16 +72,17 @@ func TestSetSecret(t *testing.T) {
 							t.Errorf("%s: the second time it changes again: %v", phase, err)
 						}
 						req.Base = base
-						if has, err := HasSecret(mustRender(t, req).UserData, name, both, order); err != nil || !has {
+						config := configtest.Render(t, req).UserData
+						if has, err := HasSecret(config, name, both, order); err != nil || !has {
 							t.Errorf("%s: the rendered config has %v, %v", phase, has, err)
 						}
-						if has, err := HasSecret(mustRender(t, req).UserData, name, both, rotationplan.SecretsOf("")); role == cluster.RoleControlPlane &&
+						if has, err := HasSecret(config, name, both, rotationplan.SecretsOf("")); role == cluster.RoleControlPlane &&
 							(err != nil || has != (phase == cluster.RotationAccept && holdsOne(load(t, base.Reveal()), name))) {
 							t.Errorf("%s: the rendered config has only the old one: %v", phase, err)
 						}
 					}
 					req.Bundle, req.Base = both.New, secrets.Value{}
-					fresh, err := RenderBase(req)
+					fresh, err := machineconfig.RenderBase(req)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -97,27 +101,27 @@ func TestSetSecret(t *testing.T) {
 
 // A patch that sets an authority would keep it on the nodes.
 func TestHasSecretDespitePatches(t *testing.T) {
-	v := versions[0]
-	both := renewed(t, v.contract, cluster.KubernetesCA)
-	req := testRequest(t, v, cluster.RoleWorker)
+	v := configtest.Versions[0]
+	both := renewed(t, v.Contract, cluster.KubernetesCA)
+	req := configtest.Request(t, v, cluster.RoleWorker)
 	req.Bundle = both.New
-	old, err := pki.LoadBundle(both.Old, now)
+	old, err := pki.LoadBundle(both.Old, configtest.Now)
 	if err != nil {
 		t.Fatal(err)
 	}
 	req.Patches = []cluster.Patch{{Field: "spec.talos.patches[0]", Body: []byte("cluster: {ca: {crt: " + encoded(old.Certs.K8s.Crt) + "}}")}}
-	if has, err := HasSecret(mustRender(t, req).UserData, cluster.KubernetesCA, both, rotationplan.SecretsOf(cluster.RotationDrop)); err != nil || has {
+	if has, err := HasSecret(configtest.Render(t, req).UserData, cluster.KubernetesCA, both, rotationplan.SecretsOf(cluster.RotationDrop)); err != nil || has {
 		t.Errorf("%v, %v", has, err)
 	}
 }
 
 // Keys of a former config can be read with, and go when the next key is the only one.
 func TestAcceptEncryptionKeys(t *testing.T) {
-	v := versions[1]
-	both := renewed(t, v.contract, cluster.EncryptionKey)
-	req := testRequest(t, v, cluster.RoleControlPlane)
+	v := configtest.Versions[1]
+	both := renewed(t, v.Contract, cluster.EncryptionKey)
+	req := configtest.Request(t, v, cluster.RoleControlPlane)
 	req.Bundle = both.Old
-	former, err := RenderBase(req)
+	former, err := machineconfig.RenderBase(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,12 +159,12 @@ func TestAcceptEncryptionKeys(t *testing.T) {
 // A config that is rendered anew gives the key in use the name that a former key had. Data names its key, so the names of the former
 // configs count.
 func TestAcceptEncryptionKeysByName(t *testing.T) {
-	v := versions[1]
-	both := renewed(t, v.contract, cluster.EncryptionKey)
-	req := testRequest(t, v, cluster.RoleControlPlane)
+	v := configtest.Versions[1]
+	both := renewed(t, v.Contract, cluster.EncryptionKey)
+	req := configtest.Request(t, v, cluster.RoleControlPlane)
 	render := func(bundle secrets.Value) secrets.Value {
 		req.Bundle = bundle
-		base, err := RenderBase(req)
+		base, err := machineconfig.RenderBase(req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -214,7 +218,7 @@ func TestClientBundle(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := pki.LoadBundle(bundle, now)
+		b, err := pki.LoadBundle(bundle, configtest.Now)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -233,13 +237,13 @@ func TestClientBundle(t *testing.T) {
 		if len(certs) != tc.want {
 			t.Errorf("shows %s, trusts %v: %d certificates", tc.shows, tc.trusts, len(certs))
 		}
-		config, err := pki.Talosconfig(pki.Access{Bundle: bundle, Cluster: "demo", TTL: time.Hour, Now: now}, []string{"192.0.2.1"}, nil)
+		config, err := pki.Talosconfig(pki.Access{Bundle: bundle, Cluster: "demo", TTL: time.Hour, Now: configtest.Now}, []string{"192.0.2.1"}, nil)
 		if err != nil || config.Empty() {
 			t.Errorf("no talosconfig: %v", err)
 		}
 		signer, err := pki.LoadBundle(map[rotationplan.SecretVersion]secrets.Value{
 			rotationplan.OldSecret: both.Old, rotationplan.NewSecret: both.New,
-		}[tc.shows], now)
+		}[tc.shows], configtest.Now)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -250,9 +254,48 @@ func TestClientBundle(t *testing.T) {
 }
 
 func TestRenewSecretRefuses(t *testing.T) {
-	if _, err := RenewSecret(testBundle(t, "v1.14"), "v1.14", "etcd-ca", now); !fault.Is(err, fault.Invalid) {
+	if _, err := RenewSecret(testBundle(t, "v1.14"), "v1.14", "etcd-ca", configtest.Now); !fault.Is(err, fault.Invalid) {
 		t.Errorf("%v", err)
 	}
 }
 
 func encoded(b []byte) string { return base64.StdEncoding.EncodeToString(b) }
+
+// A control plane whose patches remove the list of encryption keys gets no new key.
+func TestEncryptionKeyInTheOlderField(t *testing.T) {
+	both := renewed(t, "v1.14", cluster.EncryptionKey)
+	old, err := pki.LoadBundle(both.Old, configtest.Now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, field := range []string{"secretboxEncryptionSecret", "aescbcEncryptionSecret"} {
+		req := configtest.Request(t, configtest.Versions[1], cluster.RoleControlPlane)
+		req.Patches = []cluster.Patch{
+			{Body: []byte("apiVersion: v1alpha1\nkind: KubeEtcdEncryptionConfig\n$patch: delete\n")},
+			{Body: []byte("cluster: {" + field + ": '" + old.Secrets.SecretboxEncryptionSecret + "'}")},
+		}
+		req.Bundle = both.New
+		config := configtest.Render(t, req).UserData
+		if has, err := HasSecret(config, cluster.EncryptionKey, both, rotationplan.SecretsOf(cluster.RotationDrop)); err != nil || has {
+			t.Errorf("%s: %v, %v", field, has, err)
+		}
+	}
+}
+
+func testBundle(t *testing.T, contract string) secrets.Value {
+	t.Helper()
+	b, err := pki.NewBundle(contract, configtest.Now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func load(t *testing.T, raw []byte) coreconfig.Provider {
+	t.Helper()
+	cfg, err := machineconfig.ReadConfig(raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}

@@ -1,4 +1,4 @@
-package machineconfig
+package rekey
 
 import (
 	"slices"
@@ -9,6 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -18,7 +19,7 @@ import (
 // exactly the others, if it has room for them. It does not if a patch sets the secret, too. A config without the secret, such as that of
 // a worker for most, has what it needs.
 func HasSecret(config secrets.Value, name cluster.SecretName, v Versions, order []rotationplan.SecretVersion) (bool, error) {
-	cfg, err := ReadConfig(config.Reveal())
+	cfg, err := machineconfig.ReadConfig(config.Reveal())
 	if err != nil {
 		return false, err
 	}
