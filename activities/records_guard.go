@@ -23,7 +23,7 @@ func MayCreate(ctx context.Context, s Store, owner cloud.Owner) error {
 	return CheckMayCreate(rec, owner.Cluster)
 }
 
-// CheckMayCreate is mayCreate for a record that the caller has read.
+// CheckMayCreate is MayCreate for a record that the caller has read.
 func CheckMayCreate(rec cluster.Record, ref cluster.Ref) error {
 	const op = "check the cluster record"
 	switch {

@@ -10,8 +10,8 @@ import (
 	"go.temporal.io/sdk/interceptor"
 	"k8s.io/utils/lru"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/reach"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -28,11 +28,11 @@ const refreshWithin = 10 * time.Second
 // freshAddresses lets each operation begin with the addresses that the cloud shows. Groups follow them, too, but only at their next comparison.
 type freshAddresses struct {
 	interceptor.WorkerInterceptorBase
-	addresses activities.Addresses
+	addresses reach.Addresses
 	begun     *lru.Cache
 }
 
-func newFreshAddresses(a activities.Addresses) *freshAddresses {
+func newFreshAddresses(a reach.Addresses) *freshAddresses {
 	return &freshAddresses{addresses: a, begun: lru.New(knownRuns)}
 }
 
@@ -69,7 +69,7 @@ func (i *freshAddressesInbound) ExecuteActivity(ctx context.Context, in *interce
 	return i.Next.ExecuteActivity(ctx, in)
 }
 
-// TellMoved implements activities.MovedMembers.
+// TellMoved implements reach.MovedMembers.
 func (g groups) TellMoved(ctx context.Context, ref cluster.Ref, group string, moved []cluster.NodeAddress) error {
 	message := api.OwnMessage{Message: api.GroupMessage{Cluster: ref, Moved: moved}}
 	return groupFault("tell group "+group+" of new addresses", g.temporal.SignalWorkflow(ctx, cluster.GroupID(ref.Name, group), "", api.SignalAsk, message))

@@ -12,7 +12,7 @@ import (
 	workflowpb "go.temporal.io/api/workflow/v1"
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/reach"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/process/connect"
@@ -69,7 +69,7 @@ func (h *healer) noteLockOut(ctx context.Context, c *healedCluster, lost []api.G
 	if !c.marked && slices.ContainsFunc(lost, func(g api.GroupInput) bool { return g.Group == cluster.ControlPlaneGroup }) {
 		asking, cancel := context.WithTimeout(ctx, healInterval/2)
 		defer cancel()
-		lockedOut, err = activities.PollLockOut(asking, h.kube.Store, h.machines, h.clouds, c.Ref)
+		lockedOut, err = reach.PollLockOut(asking, h.kube.Store, h.machines, h.clouds, c.Ref)
 	}
 	if err == nil && lockedOut != c.Temporal.LockedOut {
 		_, _, err = h.store.ChangeRecord(ctx, c.Ref, func(r *cluster.Record) { r.Temporal.LockedOut = lockedOut })

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/reach"
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/clients/etcd"
 	"github.com/ichor-project/ichor/internal/clients/talos"
@@ -87,7 +88,7 @@ func New(ctx context.Context, flags []string, st *store.Store, sys Systems, temp
 func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client, log *slog.Logger) worker.Worker {
 	owned := newOwnership(st, sys, temporal, log)
 	acts := newActivities(c, st, sys, from, temporal, owned)
-	fresh := newFreshAddresses(activities.Addresses{Store: acts.Cloud.Store, Clouds: acts.Cloud.Clouds, Groups: groups{temporal}})
+	fresh := newFreshAddresses(reach.Addresses{Store: acts.Cloud.Store, Clouds: acts.Cloud.Clouds, Groups: groups{temporal}})
 	w := worker.New(temporal, c.TaskQueue, worker.Options{
 		BackgroundActivityContext:          ctx,
 		MaxConcurrentActivityExecutionSize: c.Activities + 1, // the monitor of nodes keeps one

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/reach"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -60,7 +61,7 @@ func (c *Cloud) PlanNetworkChange(ctx context.Context, in PlanNetworkChangeInput
 	want := InfrastructureSpec(in.Ref, in.Spec)
 	if in.Close {
 		// No sweep looks for one once the record has no former ranges.
-		if err := activities.RemoveTalosListener(ctx, p, rec, c.Timing.Poll); err != nil {
+		if err := reach.RemoveTalosListener(ctx, p, rec, c.Timing.Poll); err != nil {
 			return out, err
 		}
 		want.FormerCIDRs = plan.Except(rec.Former.Admins, in.Spec.Network.AdminCIDRs)

@@ -1,10 +1,11 @@
-package activities
+package reach
 
 import (
 	"context"
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -12,15 +13,15 @@ import (
 
 // MovedMembers tells node groups of new addresses.
 type MovedMembers interface {
-	GroupStates
+	activities.GroupStates
 	// TellMoved gives members of a group their addresses. Whatever asks the group afterwards gets these.
 	TellMoved(ctx context.Context, ref cluster.Ref, group string, moved []cluster.NodeAddress) error
 }
 
 // Addresses corrects the two copies of the addresses of a cluster's machines: that of its record, and that of its node groups.
 type Addresses struct {
-	Store  Store
-	Clouds Clouds
+	Store  activities.Store
+	Clouds activities.Clouds
 	Groups MovedMembers
 }
 
@@ -60,11 +61,11 @@ func (a Addresses) Refresh(ctx context.Context, name string) error {
 }
 
 // RecordMoved gives the control planes of a record their new addresses. It ignores other nodes. Safe to repeat.
-func RecordMoved(ctx context.Context, s Store, ref cluster.Ref, moved []cluster.NodeAddress) error {
+func RecordMoved(ctx context.Context, s activities.Store, ref cluster.Ref, moved []cluster.NodeAddress) error {
 	if len(moved) == 0 {
 		return nil
 	}
-	_, err := SwapRecord(ctx, s, time.Now, ref, func(rec *cluster.Record) (bool, error) {
+	_, err := activities.SwapRecord(ctx, s, time.Now, ref, func(rec *cluster.Record) (bool, error) {
 		planes := slices.Clone(rec.ControlPlanes)
 		for i, n := range planes {
 			if at := slices.IndexFunc(moved, func(m cluster.NodeAddress) bool { return m.MachineID == n.MachineID }); at >= 0 {

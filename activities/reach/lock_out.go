@@ -1,4 +1,5 @@
-package activities
+// Package reach finds whether the nodes of a cluster admit this worker, and corrects the addresses at which it calls them. It has no activity.
+package reach
 
 import (
 	"cmp"
@@ -6,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -21,7 +23,7 @@ func RunningMachines(ctx context.Context, p cloud.Provider, ref cluster.Ref) ([]
 }
 
 // SplitSilent asks the machine API of some machines. Any answer counts, also a refusal: no firewall has dropped the call then.
-func SplitSilent(ctx context.Context, api Machines, bundle secrets.Value, machines []cloud.Machine) (answering, silent []cloud.Machine) {
+func SplitSilent(ctx context.Context, api activities.Machines, bundle secrets.Value, machines []cloud.Machine) (answering, silent []cloud.Machine) {
 	errs := make([]error, len(machines))
 	_ = attempt.Each(machines, func(i int, m cloud.Machine) error { // errors are the result
 		_, errs[i] = api.Probe(ctx, bundle, m.Address())
@@ -42,7 +44,7 @@ const lockOutSample = 5
 
 // IsLockedOut reports whether the nodes of a cluster seem to refuse this worker: its own address is not admitted, a control plane is among
 // the machines that run, and none of these answers. Behind NAT the worker does not know which address they see, so it is no proof.
-func IsLockedOut(ctx context.Context, api Machines, rec cluster.Record, bundle secrets.Value, running []cloud.Machine) bool {
+func IsLockedOut(ctx context.Context, api activities.Machines, rec cluster.Record, bundle secrets.Value, running []cloud.Machine) bool {
 	var planes, workers []cloud.Machine
 	for _, m := range running {
 		if m.Role == cluster.RoleControlPlane {
@@ -60,8 +62,8 @@ func IsLockedOut(ctx context.Context, api Machines, rec cluster.Record, bundle s
 
 // PollLockOut is IsLockedOut for those who look again and again: it asks the cloud only if the first control plane is silent.
 // Errors: those of the store and of the cloud.
-func PollLockOut(ctx context.Context, s Store, api Machines, clouds Clouds, ref cluster.Ref) (bool, error) {
-	rec, bundle, err := OpenCluster(ctx, s, ref)
+func PollLockOut(ctx context.Context, s activities.Store, api activities.Machines, clouds activities.Clouds, ref cluster.Ref) (bool, error) {
+	rec, bundle, err := activities.OpenCluster(ctx, s, ref)
 	if err != nil || len(rec.ControlPlanes) == 0 {
 		return false, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/reach"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -198,7 +199,7 @@ func (s *Sweeps) removeListener(ctx context.Context, rec cluster.Record) error {
 	if err != nil {
 		return err
 	}
-	return activities.RemoveTalosListener(ctx, p, rec, p.Capabilities().Poll)
+	return reach.RemoveTalosListener(ctx, p, rec, p.Capabilities().Poll)
 }
 
 // spare returns the orphans that may be deleted, and says of the others why they stay.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/reach"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -30,7 +31,7 @@ type Access struct {
 	Closed bool `json:"closed,omitempty"`
 	// Relayed says that it is the latter.
 	Relayed bool `json:"relayed,omitempty"`
-	// LockedOut is the result of activities.IsLockedOut.
+	// LockedOut is the result of reach.IsLockedOut.
 	LockedOut bool `json:"lockedOut,omitempty"`
 }
 
@@ -54,13 +55,13 @@ func readFirewalls(ctx context.Context, a *Talos, in AdminsInput) (f *firewalls,
 	if f.provider, _, err = a.Clouds.Open(ctx, in.Cloud); err != nil {
 		return nil, err
 	}
-	if f.running, err = activities.RunningMachines(ctx, f.provider, in.Ref); err != nil {
+	if f.running, err = reach.RunningMachines(ctx, f.provider, in.Ref); err != nil {
 		return nil, err
 	}
 	f.spec = f.rec.Spec.WithAdmins(in.Admins)
 	// If these are silent, the others would take minutes to tell the same.
-	if f.answering, f.silent = activities.SplitSilent(ctx, a.Machines, f.bundle, planesAmong(f.running)); len(f.answering) > 0 {
-		f.answering, f.silent = activities.SplitSilent(ctx, a.Machines, f.bundle, f.running)
+	if f.answering, f.silent = reach.SplitSilent(ctx, a.Machines, f.bundle, planesAmong(f.running)); len(f.answering) > 0 {
+		f.answering, f.silent = reach.SplitSilent(ctx, a.Machines, f.bundle, f.running)
 	}
 	return f, ctx.Err()
 }
@@ -106,7 +107,7 @@ func (f *firewalls) filtering(ctx context.Context) (context.Context, []cloud.Mac
 func (f *firewalls) hasNoRelay() bool { return len(f.answering) == 0 && len(f.silent) > 0 }
 
 func (f *firewalls) isLockedOut(ctx context.Context) bool {
-	return f.hasNoRelay() && activities.IsLockedOut(ctx, f.Machines, f.rec, f.bundle, f.running)
+	return f.hasNoRelay() && reach.IsLockedOut(ctx, f.Machines, f.rec, f.bundle, f.running)
 }
 
 // CheckAccess finds out whether the firewalls of nodes keep this worker out. It changes nothing.
@@ -131,7 +132,7 @@ func (a *Talos) AdmitAdministrators(ctx context.Context, in AdminsInput) (Access
 		return Access{}, err
 	}
 	// An earlier attempt may have left one, with other members and ranges.
-	if err := activities.RemoveTalosListener(ctx, f.provider, f.rec, a.Timing.Poll); err != nil {
+	if err := reach.RemoveTalosListener(ctx, f.provider, f.rec, a.Timing.Poll); err != nil {
 		return Access{}, err
 	}
 	if forwarder, ok := f.provider.(cloud.TalosForwarder); ok && f.hasNoRelay() && plan.HasWayIn(f.rec.Spec) {
@@ -180,7 +181,7 @@ func (f *firewalls) admitByListener(ctx context.Context, forwarder cloud.TalosFo
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removalTime)
 		defer cancel()
-		err = cmp.Or(err, activities.RemoveTalosListener(ctx, f.provider, f.rec, f.Timing.Poll))
+		err = cmp.Or(err, reach.RemoveTalosListener(ctx, f.provider, f.rec, f.Timing.Poll))
 	}()
 	relayed, until := f.through(ctx, infra.EndpointHost(req.Have)), time.Now().Add(f.Timing.Running)
 	var admitted []cloud.Machine
@@ -212,7 +213,7 @@ func (f *firewalls) awaitAny(ctx context.Context, machines []cloud.Machine, n in
 	}
 	until := time.Now().Add(f.Timing.Settle())
 	return attempt.Poll(ctx, "wait for the firewalls of nodes", f.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		answering, silent := activities.SplitSilent(ctx, f.Machines, f.bundle, machines)
+		answering, silent := reach.SplitSilent(ctx, f.Machines, f.bundle, machines)
 		machines, n = silent, n-len(answering)
 		return n <= 0 || time.Now().After(until), "they do not answer yet", nil
 	})

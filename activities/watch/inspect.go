@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/reach"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -111,7 +112,7 @@ func (w *Watch) inspect(ctx context.Context, in InspectGroupInput) (InspectGroup
 		}
 	}
 	if in.Owner.Group == cluster.ControlPlaneGroup {
-		if err := activities.RecordMoved(ctx, w.Kube.Store, in.Owner.Cluster, out.Moved); err != nil {
+		if err := reach.RecordMoved(ctx, w.Kube.Store, in.Owner.Cluster, out.Moved); err != nil {
 			return InspectGroupResult{}, err
 		}
 	}

@@ -3,7 +3,7 @@ package watch
 import (
 	"context"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/reach"
 )
 
 // seeLockOut reports for control planes whether the nodes seem to refuse this worker. It keeps what is known while the store or the
@@ -12,7 +12,7 @@ func (w *Watch) seeLockOut(ctx context.Context, in WatchNodesInput, apiSilent bo
 	if !in.Etcd || !apiSilent && !in.Known.LockedOut && !in.isEtcdsTurn(ctx) {
 		return in.Known.LockedOut
 	}
-	lockedOut, err := activities.PollLockOut(ctx, w.Kube.Store, w.Kube.Machines, w.Clouds, in.Cluster)
+	lockedOut, err := reach.PollLockOut(ctx, w.Kube.Store, w.Kube.Machines, w.Clouds, in.Cluster)
 	if err != nil {
 		return in.Known.LockedOut
 	}

@@ -69,7 +69,7 @@ var (
 
 // shared are the packages below the activities of a system.
 var shared = join(contract, []string{
-	"activities", "activities/attempt", "activities/wire", "internal/model/preset", "internal/model/gitops", "internal/model/preview",
+	"activities", "activities/attempt", "activities/reach", "activities/wire", "internal/model/preset", "internal/model/gitops", "internal/model/preview",
 })
 
 // acts are the packages below the activities of a feature.
@@ -143,6 +143,11 @@ var table = []layer{
 		never: join(temporal, kubernetes, talos),
 	},
 	{
+		path:  "internal/cloud/aws/...",
+		may:   join(contract, []string{"internal/cloud/httpcall", "internal/cloud/inventory", "internal/cloud/aws/prices", "internal/cloud/aws/query"}),
+		never: join(temporal, kubernetes, talos),
+	},
+	{
 		path: "internal/cloud/...", may: join(contract, []string{"internal/cloud/httpcall", "internal/cloud/inventory"}),
 		never: join(temporal, kubernetes, talos),
 	},
@@ -152,7 +157,9 @@ var table = []layer{
 		path: "internal/clients/talos/...", may: join(model, []string{"internal/clients/talos/...", "internal/model/program"}), not: phrase,
 		never: join(temporal, clouds),
 	},
-	{path: "internal/clients/kube internal/specs/check", may: join(below, []string{"internal/model/gatecel"}), never: join(temporal, clouds)},
+	{path: "internal/clients/kube", may: below, never: join(temporal, clouds)},
+	{path: "internal/clients/kube/...", may: join(below, []string{"internal/clients/kube", "internal/model/gatecel"}), never: join(temporal, clouds)},
+	{path: "internal/specs/check", may: join(below, []string{"internal/model/gatecel"}), never: join(temporal, clouds)},
 	{path: "internal/clients/replica", may: []string{"internal/base/fault"}, not: join(words, clouds), except: s3, never: join(temporal, kubernetes, talos)},
 	{
 		path: "internal/clients/sqlite",
@@ -220,7 +227,7 @@ var table = []layer{
 	{path: "activities/cloudact", may: join(shared, []string{"activities/kubeact"}), only: sdk, never: clients},
 	{path: "activities/etcdact activities/versionact", may: join(shared, []string{"activities/cloudact"}), only: sdk, never: clients},
 	{path: "activities/talosact", may: join(shared, []string{"activities/etcdact"}), only: sdk, never: clients},
-	{path: "activities activities/kubeact activities/manifestact activities/temporalact", may: shared, only: sdk, never: clients},
+	{path: "activities activities/kubeact activities/manifestact activities/reach activities/temporalact", may: shared, only: sdk, never: clients},
 	{path: "activities/drift activities/preflight", may: join(acts, []string{"activities/addons"}), only: sdk, never: clients},
 	{path: "activities/source", may: join(acts, []string{"activities/notify"}), only: sdk, never: clients},
 	{path: "activities/sweep", may: join(acts, []string{"activities/backup"}), only: sdk, never: clients},
@@ -235,14 +242,18 @@ var table = []layer{
 	{
 		path: "workflows/apply",
 		may: join(decides, []string{
-			"workflows/api", "workflows/drift", "workflows/lifecycle", "workflows/repair", "workflows/runbook", "workflows/upgrade",
+			"workflows/api", "workflows/disaster", "workflows/drift", "workflows/lifecycle", "workflows/repair", "workflows/runbook", "workflows/upgrade",
 		}),
 		only: sdk, never: clients,
 	},
-	{path: "workflows/lifecycle", may: join(decides, []string{"workflows/api", "workflows/datastore", "workflows/runbook"}), only: sdk, never: clients},
+	{
+		path: "workflows/lifecycle", may: join(decides, []string{"workflows/api", "workflows/datastore", "workflows/disaster", "workflows/runbook"}),
+		only: sdk, never: clients,
+	},
 	// A repair can upgrade a node.
 	{
-		path: "workflows/repair", may: join(decides, []string{"workflows/api", "workflows/datastore", "workflows/runbook", "workflows/upgrade"}),
+		path: "workflows/repair",
+		may:  join(decides, []string{"workflows/api", "workflows/datastore", "workflows/disaster", "workflows/runbook", "workflows/upgrade"}),
 		only: sdk, never: clients,
 	},
 	{path: "workflows", may: join(decides, []string{"workflows/..."}), only: sdk, never: clients},

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
+	"github.com/ichor-project/ichor/workflows/disaster"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -28,7 +29,7 @@ type access struct {
 // regain does nothing while the nodes answer, so that new administrators wait for the checks and the turn of their change. Otherwise it
 // records them beside the others, since the change may be refused or wait, and new machines have to admit the worker. It returns the record.
 func (p *access) regain(ctx workflow.Context, book *runbook.Runbook, rec cluster.Record, admins cluster.Admins) (cluster.Record, error) {
-	a := runbook.Administrators{Book: book, New: admins}
+	a := disaster.Administrators{Book: book, New: admins}
 	found, err := a.Check(ctx)
 	if err == nil && found.Closed {
 		err = book.Step(ctx, stepRegain, func(ctx workflow.Context) (err error) {
@@ -41,7 +42,7 @@ func (p *access) regain(ctx workflow.Context, book *runbook.Runbook, rec cluster
 		})
 	}
 	if err == nil && found.LockedOut {
-		err = runbook.LockedOut(rec)
+		err = disaster.LockedOut(rec)
 	}
 	return rec, err
 }
@@ -78,7 +79,7 @@ func (p *access) isInDoubt(ctx workflow.Context) bool {
 func (p *access) regainResolved(ctx workflow.Context) error {
 	was, admins := p.Cluster.Resolved.Record, p.Cluster.Resolved.Spec.Network.Admins()
 	if p.PlanOnly {
-		found, err := runbook.Administrators{Book: p.Book, New: admins}.Check(ctx)
+		found, err := disaster.Administrators{Book: p.Book, New: admins}.Check(ctx)
 		p.closed = found.Closed
 		return err
 	}
@@ -110,10 +111,10 @@ func (p *access) seesSilence(ctx workflow.Context) bool {
 // judgeSilence says once of a lock-out what the plan would say of each node. It gives the recorded administrators to nodes that answer only
 // through a control plane: they were off when the others got them.
 func (p *access) judgeSilence(ctx workflow.Context) error {
-	a := runbook.Administrators{Book: p.Book, New: p.Book.Spec.Network.Admins()}
+	a := disaster.Administrators{Book: p.Book, New: p.Book.Spec.Network.Admins()}
 	switch found, _ := a.Check(ctx); { // without an answer the plan names the nodes
 	case found.LockedOut:
-		return runbook.LockedOut(p.Cluster.Resolved.Record)
+		return disaster.LockedOut(p.Cluster.Resolved.Record)
 	case !found.Relayed || p.PlanOnly:
 		return ctx.Err()
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/disaster"
 )
 
 // Steps that change the network before nodes.
@@ -72,7 +72,7 @@ func (n *network) close(ctx workflow.Context) error {
 
 // change applies the wanted changes of the cluster's network, and returns all its resources.
 func (n *network) change(ctx workflow.Context, closes bool) ([]cloud.Resource, error) {
-	rec, have, err := runbook.ChangeNetwork(ctx, n.Book, n.Cluster.Resolved.Spec, closes)
+	rec, have, err := disaster.ChangeNetwork(ctx, n.Book, n.Cluster.Resolved.Spec, closes)
 	if rec != nil {
 		n.Cluster.Resolved.Record = *rec
 	}

@@ -1,4 +1,4 @@
-package runbook
+package disaster
 
 import (
 	"slices"
@@ -14,12 +14,13 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // ChangeNetwork gives the network of a cluster the administrators and the zones of a spec. Former administrators keep their access unless
 // it closes. It returns the record, once that is known, and all resources.
-func ChangeNetwork(ctx workflow.Context, l *Runbook, spec cluster.Spec, closes bool) (*cluster.Record, []cloud.Resource, error) {
-	out, err := Call(ctx, &l.Caller, l.Short("plan the network"), A.Cloud.PlanNetworkChange,
+func ChangeNetwork(ctx workflow.Context, l *runbook.Runbook, spec cluster.Spec, closes bool) (*cluster.Record, []cloud.Resource, error) {
+	out, err := runbook.Call(ctx, &l.Caller, l.Short("plan the network"), runbook.A.Cloud.PlanNetworkChange,
 		cloudact.PlanNetworkChangeInput{Ref: l.Ref(), Spec: spec, Close: closes})
 	if err != nil {
 		return nil, nil, err
@@ -32,7 +33,7 @@ func ChangeNetwork(ctx workflow.Context, l *Runbook, spec cluster.Spec, closes b
 	for _, step := range out.Steps {
 		// An earlier run may have been stopped while it created this.
 		ev := plan.CreateAttempt{Unanswered: true, SentAt: workflow.Now(ctx)}
-		r, err := EnsureResource(ctx, &l.Caller, l.Spec.Cloud, cloud.EnsureResourceRequest{Owner: l.Owner(), Step: step, Have: have}, &ev)
+		r, err := runbook.EnsureResource(ctx, &l.Caller, l.Spec.Cloud, cloud.EnsureResourceRequest{Owner: l.Owner(), Step: step, Have: have}, &ev)
 		if err != nil {
 			return &out.Record, nil, err
 		}
@@ -44,25 +45,26 @@ func ChangeNetwork(ctx workflow.Context, l *Runbook, spec cluster.Spec, closes b
 // LockedOut is the error of an operation whose worker the nodes of a cluster refuse.
 func LockedOut(rec cluster.Record) error {
 	what, do := plan.LockOut(rec)
-	return Fail(fault.Unsafe, "%s; %s", what, do)
+	return runbook.Fail(fault.Unsafe, "%s; %s", what, do)
 }
 
 // ExplainLockOut returns the error of a restore or a recovery, or in its place that the worker is locked out, if it is. again is the
 // command that takes the file.
-func ExplainLockOut(ctx workflow.Context, l *Runbook, err error, again remedy.Remedy) error {
-	if err == nil || ctx.Err() != nil || l.Ref().UID == "" || !plan.HasWayIn(l.Spec) || !Since(ctx, Release3) {
+func ExplainLockOut(ctx workflow.Context, l *runbook.Runbook, err error, again remedy.Remedy) error {
+	if err == nil || ctx.Err() != nil || l.Ref().UID == "" || !plan.HasWayIn(l.Spec) || !runbook.Since(ctx, runbook.Release3) {
 		return err
 	}
 	if found, _ := (Administrators{Book: l, New: l.Spec.Network.Admins()}).Check(ctx); !found.LockedOut { // no answer explains nothing
 		return err
 	}
 	what, _ := plan.LockOut(cluster.Record{Spec: l.Spec})
-	return Fail(KindOf(err), "%s; %s, and run: %s. If its address has not changed: %s", what, plan.AdmitWorker, again.WithFile(true), Cause(err))
+	return runbook.Fail(runbook.KindOf(err), "%s; %s, and run: %s. If its address has not changed: %s",
+		what, plan.AdmitWorker, again.WithFile(true), runbook.Cause(err))
 }
 
 // Administrators lets new ones into a cluster that may refuse its worker. The spec of Book is the recorded one.
 type Administrators struct {
-	Book *Runbook
+	Book *runbook.Runbook
 	New  cluster.Admins
 }
 
@@ -72,7 +74,7 @@ func (a Administrators) input() talosact.AdminsInput {
 
 // Check reads whether the nodes admit the worker.
 func (a Administrators) Check(ctx workflow.Context) (talosact.Access, error) {
-	return Call(ctx, &a.Book.Caller, a.Book.Waiting("check the access to the nodes", a.Book.Timing().Running), A.Talos.CheckAccess, a.input())
+	return runbook.Call(ctx, &a.Book.Caller, a.Book.Waiting("check the access to the nodes", a.Book.Timing().Running), runbook.A.Talos.CheckAccess, a.input())
 }
 
 // Admit opens the cloud's firewall and the load balancer, and then the nodes that refuse the worker. It reports whether the worker still
@@ -88,13 +90,13 @@ func (a Administrators) Admit(ctx workflow.Context) (lockedOut bool, err error) 
 func (a Administrators) AdmitOnNodes(ctx workflow.Context) (lockedOut bool, err error) {
 	opts := a.Book.Waiting("allow the new administrators on nodes", 3*a.Book.Timing().Running)
 	opts.WaitForCancellation = true // it removes its listener
-	out, err := Call(ctx, &a.Book.Caller, opts, A.Talos.AdmitAdministrators, a.input())
+	out, err := runbook.Call(ctx, &a.Book.Caller, opts, runbook.A.Talos.AdmitAdministrators, a.input())
 	return out.LockedOut, err
 }
 
 // Record records some administrators for new machines, and returns the record.
 func (a Administrators) Record(ctx workflow.Context, all cluster.Admins) (cluster.Record, error) {
-	rec, err := Call(ctx, &a.Book.Caller, a.Book.Short("record the administrators"), A.Records.RecordAdministrators,
+	rec, err := runbook.Call(ctx, &a.Book.Caller, a.Book.Short("record the administrators"), runbook.A.Records.RecordAdministrators,
 		activities.RecordAdminsInput{Ref: a.Book.Ref(), Admins: all})
 	if err == nil {
 		a.Book.Spec = rec.Spec
@@ -111,7 +113,7 @@ func (a Administrators) RecordBoth(ctx workflow.Context) (cluster.Record, error)
 // result says of it, which follows a sentence.
 func (a Administrators) CloseFormer(ctx workflow.Context) string {
 	if err := a.closeFormer(ctx); err != nil {
-		return ". The previous ranges of spec.network.adminCIDRs still have access (" + MessageOf(err) + "); check the new ones, and run: " +
+		return ". The previous ranges of spec.network.adminCIDRs still have access (" + runbook.MessageOf(err) + "); check the new ones, and run: " +
 			string(remedy.ApplyEdited(remedy.File))
 	}
 	return ""
@@ -119,8 +121,8 @@ func (a Administrators) CloseFormer(ctx workflow.Context) string {
 
 func (a Administrators) closeFormer(ctx workflow.Context) error {
 	l := a.Book
-	if err := Do(ctx, &l.Caller, l.Waiting("remove the previous administrators from nodes", l.Timing().Joined),
-		A.Talos.ReplaceAdministrators, a.input()); err != nil {
+	if err := runbook.Do(ctx, &l.Caller, l.Waiting("remove the previous administrators from nodes", l.Timing().Joined),
+		runbook.A.Talos.ReplaceAdministrators, a.input()); err != nil {
 		return err
 	}
 	rec, err := a.Record(ctx, a.New)
@@ -130,18 +132,18 @@ func (a Administrators) closeFormer(ctx workflow.Context) error {
 	if _, _, err := ChangeNetwork(ctx, l, rec.Spec, true); err != nil {
 		return err
 	}
-	_, err = Call(ctx, &l.Caller, l.Short("record that the previous administrators have no access"), A.Records.SettleRecord,
+	_, err = runbook.Call(ctx, &l.Caller, l.Short("record that the previous administrators have no access"), runbook.A.Records.SettleRecord,
 		activities.SettleRecordInput{Ref: l.Ref(), Admins: rec.Former.Admins})
 	return err
 }
 
 // NewAdministrators returns those of the input of a restore or a recovery; nil if it has none, or nothing is left to do for them. Errors: Invalid.
-func NewAdministrators(ctx workflow.Context, l *Runbook, rec cluster.Record, in *cluster.Admins) (*Administrators, error) {
-	if in == nil || !Since(ctx, Release3) || !plan.ChangesAdmins(rec.Spec, *in) && len(rec.Former.Admins) == 0 {
+func NewAdministrators(ctx workflow.Context, l *runbook.Runbook, rec cluster.Record, in *cluster.Admins) (*Administrators, error) {
+	if in == nil || !runbook.Since(ctx, runbook.Release3) || !plan.ChangesAdmins(rec.Spec, *in) && len(rec.Former.Admins) == 0 {
 		return nil, nil
 	}
 	if err := validate.Admins(*in); err != nil {
-		return nil, Fail(fault.Invalid, "%s", err)
+		return nil, runbook.Fail(fault.Invalid, "%s", err)
 	}
 	return &Administrators{Book: l, New: *in}, nil
 }

@@ -1,4 +1,4 @@
-package runbook
+package disaster
 
 import (
 	"go.temporal.io/sdk/workflow"
@@ -11,11 +11,12 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // Patches corrects those that keep the new control planes of a restore or a recovery from serving. Without New it changes nothing.
 type Patches struct {
-	Book *Runbook
+	Book *runbook.Runbook
 	New  *cluster.PlanePatches
 }
 
@@ -24,7 +25,7 @@ func (p Patches) Check(ctx workflow.Context) error {
 	if p.New == nil {
 		return nil
 	}
-	_, err := Call(ctx, &p.Book.Caller, p.Book.Short("check the patches"), A.Versions.RecordPatches,
+	_, err := runbook.Call(ctx, &p.Book.Caller, p.Book.Short("check the patches"), runbook.A.Versions.RecordPatches,
 		versionact.RecordPatchesInput{Ref: p.Book.Ref(), Patches: *p.New, DryRun: true})
 	return err
 }
@@ -35,7 +36,8 @@ func (p Patches) Record(ctx workflow.Context, rec *cluster.Record) error {
 		return nil
 	}
 	l := p.Book
-	out, err := Call(ctx, &l.Caller, l.Short("record the patches"), A.Versions.RecordPatches, versionact.RecordPatchesInput{Ref: l.Ref(), Patches: *p.New})
+	out, err := runbook.Call(ctx, &l.Caller, l.Short("record the patches"), runbook.A.Versions.RecordPatches,
+		versionact.RecordPatchesInput{Ref: l.Ref(), Patches: *p.New})
 	if err == nil {
 		*rec, l.Spec = out, out.Spec
 	}
@@ -58,17 +60,17 @@ func (p Patches) Apply(ctx workflow.Context, nodes []wire.UpgradeTarget) error {
 func (p Patches) applyTo(ctx workflow.Context, t wire.UpgradeTarget) error {
 	l, name := p.Book, t.Node.Name
 	work := activities.NodeWorkInput{Ref: l.Ref(), Target: t, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID}
-	out, err := CallDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("configure "+name, l.Timing().Joined), A.Talos.ApplyMachineConfig,
+	out, err := runbook.CallDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("configure "+name, l.Timing().Joined), runbook.A.Talos.ApplyMachineConfig,
 		talosact.ApplyConfigInput{NodeWorkInput: work})
 	if err != nil || !out.Staged {
 		return err
 	}
-	err = DoDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("reboot "+name, RebootTimeout), A.Talos.RebootNode,
+	err = runbook.DoDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("reboot "+name, runbook.RebootTimeout), runbook.A.Talos.RebootNode,
 		talosact.RebootInput{NodeWorkInput: work, BootID: out.BootID})
 	if err != nil {
 		return err
 	}
-	_, err = Call(ctx, &l.Caller, l.Waiting("wait for "+name, l.Timing().Joined), A.Talos.WaitBooted,
+	_, err = runbook.Call(ctx, &l.Caller, l.Waiting("wait for "+name, l.Timing().Joined), runbook.A.Talos.WaitBooted,
 		talosact.WaitBootedInput{NodeWorkInput: work, BootID: out.BootID, Unready: true})
 	return err
 }
@@ -76,10 +78,10 @@ func (p Patches) applyTo(ctx workflow.Context, t wire.UpgradeTarget) error {
 // Explain adds to the error of a wait for etcd or the Kubernetes API that a patch may be the cause, if the spec has one. then leads to again,
 // the command that continues.
 func (p Patches) Explain(err error, then string, again remedy.Remedy) error {
-	kind := KindOf(err)
-	if kind != fault.NotYet && kind != fault.Unavailable || ReasonOf(err) == fault.Paused ||
+	kind := runbook.KindOf(err)
+	if kind != fault.NotYet && kind != fault.Unavailable || runbook.ReasonOf(err) == fault.Paused ||
 		len(p.Book.Spec.PatchesOf(cluster.RoleControlPlane, cluster.ControlPlaneGroup)) == 0 {
 		return err
 	}
-	return Fail(kind, "%s; if a patch is the cause, correct it, %s: %s", MessageOf(err), then, again.WithPatches(true))
+	return runbook.Fail(kind, "%s; if a patch is the cause, correct it, %s: %s", runbook.MessageOf(err), then, again.WithPatches(true))
 }

@@ -1,4 +1,4 @@
-package runbook
+package disaster
 
 import (
 	"fmt"
@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 
 // Survivors are the worker nodes whose machines exist when etcd is restored from a backup, by a restore or a recovery.
 type Survivors struct {
-	Book *Runbook
+	Book *runbook.Runbook
 	// Configure gives them their config, for a Kubernetes API that may have moved.
 	Configure bool
 	Nodes     []wire.UpgradeTarget
@@ -59,7 +60,7 @@ func (s *Survivors) ForRecord(ctx workflow.Context) cluster.Survivors {
 
 // Accepts reports whether a node need not be waited for.
 func (s *Survivors) Accepts(m api.MemberStatus) bool {
-	return Ready(m) || slices.ContainsFunc(s.Lost, func(n cluster.NodeAddress) bool { return n.MachineID == m.ID })
+	return runbook.Ready(m) || slices.ContainsFunc(s.Lost, func(n cluster.NodeAddress) bool { return n.MachineID == m.ID })
 }
 
 // Text names the lost nodes and those that the record protects, with the commands to type. It follows a sentence.
@@ -91,7 +92,7 @@ func (s *Survivors) Rejoin(ctx workflow.Context) ([]wire.UpgradeTarget, error) {
 		}
 		if seen.Unseen != "" {
 			if unseen++; unseen == readsOfSurvivor {
-				return nil, Fail(fault.Unavailable, "the Node objects cannot be read: %s", seen.Unseen)
+				return nil, runbook.Fail(fault.Unavailable, "the Node objects cannot be read: %s", seen.Unseen)
 			}
 			read = 0 // it says nothing about the nodes, which are asked as often as others before they count as lost
 		} else if silent, err = s.rejoin(ctx, silent, seen); err != nil {
@@ -100,7 +101,7 @@ func (s *Survivors) Rejoin(ctx workflow.Context) ([]wire.UpgradeTarget, error) {
 		if len(silent) == 0 || read == readsOfSurvivor {
 			break
 		}
-		if err := Sleep(ctx, survivorPause, "retry unreachable worker nodes"); err != nil {
+		if err := runbook.Sleep(ctx, survivorPause, "retry unreachable worker nodes"); err != nil {
 			return nil, err
 		}
 	}
@@ -115,7 +116,7 @@ func (s *Survivors) LeaveToRepair(ctx workflow.Context, nodes []wire.UpgradeTarg
 		s.Lost, down[t.Group] = append(s.Lost, t.Node), append(down[t.Group], t.Node.MachineID)
 	}
 	for _, group := range workflow.DeterministicKeys(down) {
-		if !HasGroup(r.Spec, group) {
+		if !runbook.HasGroup(r.Spec, group) {
 			continue // sweeps report its machines
 		}
 		if err := r.AskGroups(ctx, []string{cluster.GroupID(r.Ref().Name, group)}); err != nil { // it answers when it knows its machines
@@ -156,17 +157,17 @@ func (s *Survivors) rejoin(ctx workflow.Context, nodes []wire.UpgradeTarget, see
 			reboots = append(reboots, talosact.RebootInput{NodeWorkInput: work, BootID: n.BootID})
 		}
 	}
-	return silent, r.RebootToJoin(ctx, reboots)
+	return silent, rebootToJoin(ctx, r, reboots)
 }
 
 // configure gives a node its config. One that leaves the cluster meanwhile is no survivor any more.
 func (s *Survivors) configure(ctx workflow.Context, work activities.NodeWorkInput) (staged, left bool, err error) {
 	r, node := s.Book, work.Target.Node
-	d := Departure{Caller: &r.Caller, Ref: r.Ref(), Nodes: []wire.UpgradeTarget{work.Target}, Patience: survivorPause}
+	d := runbook.Departure{Caller: &r.Caller, Ref: r.Ref(), Nodes: []wire.UpgradeTarget{work.Target}, Patience: survivorPause}
 	d.OnlyGone = func() bool { return true } // a removal is taken back when it finds that the node is protected
 	left, err = d.Watch(ctx, func(ctx workflow.Context) error {
-		out, err := CallDisruptive(ctx, r.Disruption(plan.ForRestore), r.Waiting("configure "+node.Name, r.Timing().Running), A.Talos.ApplyMachineConfig,
-			talosact.ApplyConfigInput{NodeWorkInput: work, KeepVersions: true})
+		out, err := runbook.CallDisruptive(ctx, r.Disruption(plan.ForRestore), r.Waiting("configure "+node.Name, r.Timing().Running),
+			runbook.A.Talos.ApplyMachineConfig, talosact.ApplyConfigInput{NodeWorkInput: work, KeepVersions: true})
 		staged = out.Staged
 		return err
 	})
@@ -174,4 +175,21 @@ func (s *Survivors) configure(ctx workflow.Context, work activities.NodeWorkInpu
 		s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(t wire.UpgradeTarget) bool { return t.Node.MachineID == node.MachineID })
 	}
 	return staged, left, err
+}
+
+// maxRebooting limits the nodes that are told to reboot at the same time.
+const maxRebooting = 10
+
+// rebootToJoin reboots worker nodes that a restored cluster does not know, because they joined after the backup: a kubelet registers
+// only when it starts, and Kubernetes does not know their pods either. One that may not have got the command is noted.
+func rebootToJoin(ctx workflow.Context, l *runbook.Runbook, nodes []talosact.RebootInput) error {
+	return runbook.ForEach(ctx, "reboot", maxRebooting, nodes, func(ctx workflow.Context, in talosact.RebootInput) error {
+		err := runbook.DoDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("reboot "+in.Target.Node.Name, runbook.RebootTimeout),
+			runbook.A.Talos.RebootNode, in)
+		if err != nil && ctx.Err() == nil {
+			l.Note(ctx, "cannot determine whether %s is rebooting, which it must do to join: %s", in.Target.Node.Name, runbook.MessageOf(err))
+			return nil
+		}
+		return err
+	})
 }

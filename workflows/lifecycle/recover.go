@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/datastore"
+	"github.com/ichor-project/ichor/workflows/disaster"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -46,15 +47,15 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	}
 	r := &recovery{provision: &provision{}, in: in}
 	r.control = &controlPlane{provision: r.provision}
-	r.left = runbook.Survivors{Book: &r.Runbook, Configure: true}
-	r.patches = runbook.Patches{Book: &r.Runbook, New: in.Patches}
+	r.left = disaster.Survivors{Book: &r.Runbook, Configure: true}
+	r.patches = disaster.Patches{Book: &r.Runbook, New: in.Patches}
 	lines := r.steps()
 	if err := r.Begin(ctx, api.TypeRecoverCluster, cluster.Ref{Name: in.Cluster}, cluster.PhaseCreating, slices.Concat(lines...)); err != nil {
 		return none, err
 	}
 	for _, line := range lines {
 		if err := r.Parallel(ctx, line); err != nil {
-			return none, r.failed(ctx, runbook.ExplainLockOut(ctx, &r.Runbook, err, in.WithFile(remedy.Recover(in.Cluster))))
+			return none, r.failed(ctx, disaster.ExplainLockOut(ctx, &r.Runbook, err, in.WithFile(remedy.Recover(in.Cluster))))
 		}
 	}
 	r.finishAddons(ctx) // the backup may be older than those of the spec
@@ -68,7 +69,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	if r.backup.Outdated {
 		out.Message += ". The store had an older record, so the spec and secrets come from the copy kept with the backups"
 	}
-	out.Message += r.rotations + r.addonText() + runbook.UnfinishedText(r.backup.Record) + r.left.Text(r.backup.Record)
+	out.Message += r.rotations + r.addonText() + disaster.UnfinishedText(r.backup.Record) + r.left.Text(r.backup.Record)
 	if out.Moved {
 		out.Message += fmt.Sprintf(". Its Kubernetes API has moved to %s, so older kubeconfigs do not work", out.Endpoint)
 	}
@@ -91,10 +92,10 @@ type recovery struct {
 	endpoint string // before the loss
 	store    datastore.Datastore
 	data     *datastore.Run
-	left     runbook.Survivors
+	left     disaster.Survivors
 	// admins is nil unless the input has other administrators.
-	admins  *runbook.Administrators
-	patches runbook.Patches
+	admins  *disaster.Administrators
+	patches disaster.Patches
 	// rotations is what the result says about secrets that are newer than the data of etcd.
 	rotations string
 	// unready is the failure of a control plane's node, which is left to a change.
@@ -143,7 +144,7 @@ func (r *recovery) find(ctx workflow.Context) error {
 		Snapshot: wire.SnapshotResult{Key: from.Key, SHA256: from.SHA256, Bytes: from.Bytes},
 	}}
 	r.store = datastore.Of(r.data)
-	if r.admins, err = runbook.NewAdministrators(ctx, &r.Runbook, rec, r.in.Admins); err != nil {
+	if r.admins, err = disaster.NewAdministrators(ctx, &r.Runbook, rec, r.in.Admins); err != nil {
 		return err
 	}
 	return r.OpenAccount(ctx, rec.Spec.Cloud)
@@ -178,7 +179,7 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 	}
 	r.pinned, r.recorded, r.BlocksOnRefusal = rec.Pinned, true, true
 	if r.in.Pool != (cluster.Source{}) {
-		if rec, err = runbook.RecordPool(ctx, &r.Runbook, r.in.Pool); err != nil {
+		if rec, err = disaster.RecordPool(ctx, &r.Runbook, r.in.Pool); err != nil {
 			return err
 		}
 	}

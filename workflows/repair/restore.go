@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/datastore"
+	"github.com/ichor-project/ichor/workflows/disaster"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -36,8 +37,8 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		return api.RestoreResult{}, err
 	}
 	s.data = &datastore.Run{Runbook: s.Runbook, Record: &s.record, In: &s.in}
-	s.patches = runbook.Patches{Book: s.Runbook, New: in.Patches}
-	err := runbook.ExplainLockOut(ctx, s.Runbook, s.run(ctx), in.WithFile(remedy.Restore(in.Cluster)))
+	s.patches = disaster.Patches{Book: s.Runbook, New: in.Patches}
+	err := disaster.ExplainLockOut(ctx, s.Runbook, s.run(ctx), in.WithFile(remedy.Restore(in.Cluster)))
 	if err == nil {
 		s.result.Cluster, s.result.Message = s.Ref(), s.message()
 		if s.admins != nil {
@@ -55,10 +56,10 @@ type restoration struct {
 	result api.RestoreResult
 	store  datastore.Datastore
 	data   *datastore.Run
-	left   runbook.Survivors
+	left   disaster.Survivors
 	// admins is nil unless the input has other administrators.
-	admins  *runbook.Administrators
-	patches runbook.Patches
+	admins  *disaster.Administrators
+	patches disaster.Patches
 	// takenBy is the latest time of the snapshot's data; zero if it is not known.
 	takenBy time.Time
 	// missing are the parts of the spec that could not be applied again.
@@ -126,7 +127,7 @@ func stepIf(needed bool, name string, do func(workflow.Context) error) []runbook
 // message says which objects the cluster has, and what is left for people to do.
 func (s *restoration) message() string {
 	name, planes := s.in.Cluster, strings.Join(s.result.ControlPlanes, ", ")
-	left := s.rotations + s.missingText() + runbook.UnfinishedText(s.record) + s.left.Text(s.record)
+	left := s.rotations + s.missingText() + disaster.UnfinishedText(s.record) + s.left.Text(s.record)
 	if s.data.Loads() {
 		return fmt.Sprintf("cluster %q is restored from the snapshot %s on the control planes %s; later changes are lost", name, s.in.Snapshot.Key, planes) +
 			s.data.Undo + left

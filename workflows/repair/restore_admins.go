@@ -3,7 +3,7 @@ package repair
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/disaster"
 )
 
 // openAndAdmit reads the record, and lets the administrators of the input in before anything asks a node. If the old control planes stay
@@ -15,7 +15,7 @@ func (s *restoration) openAndAdmit(ctx workflow.Context) (err error) {
 	if err := s.patches.Check(ctx); err != nil { // they are recorded when the old control planes may be stopped
 		return err
 	}
-	if s.admins, err = runbook.NewAdministrators(ctx, s.Runbook, s.record, s.in.Admins); s.admins == nil {
+	if s.admins, err = disaster.NewAdministrators(ctx, s.Runbook, s.record, s.in.Admins); s.admins == nil {
 		return err
 	}
 	s.data.Old = s.record.ControlPlanes

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/disaster"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -42,7 +43,7 @@ func (s *restoration) replacePool(ctx workflow.Context) error {
 	if s.in.Pool == (cluster.Source{}) {
 		return nil
 	}
-	rec, err := runbook.RecordPool(ctx, s.Runbook, s.in.Pool)
+	rec, err := disaster.RecordPool(ctx, s.Runbook, s.in.Pool)
 	if err == nil {
 		s.record = rec
 	}

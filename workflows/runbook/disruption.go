@@ -3,6 +3,7 @@ package runbook
 import (
 	"context"
 	"slices"
+	"time"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -196,3 +197,6 @@ func ignoresVolumes(step any) bool {
 	}
 	return false
 }
+
+// RebootTimeout is enough to send a reboot, and to see that it has begun.
+const RebootTimeout = 2 * time.Minute
