@@ -1,6 +1,8 @@
 package aws
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -215,5 +217,22 @@ func testRateLimitPerAction(t *testing.T) {
 	}
 	if n := w.called("DescribeInstances"); n != 3 {
 		t.Errorf("%d reads, want 3", n)
+	}
+}
+
+func TestPriceListWithoutPermission(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"__type":"com.amazon.coral.service#AccessDeniedException","Message":"not authorized"}`, http.StatusBadRequest)
+	}))
+	defer server.Close()
+	p, err := New(t.Context(), Options{
+		Region: "eu-central-1", Endpoints: map[string]string{"pricing": server.URL},
+		Credentials: secrets.NewValue([]byte(`{"accessKeyId":"a","secretAccessKey":"b"}`)),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := p.Prices(t.Context(), []string{"t3.medium"}); !fault.Is(err, fault.Unauthorized) || len(got) > 0 {
+		t.Errorf("%v, %v", got, err)
 	}
 }

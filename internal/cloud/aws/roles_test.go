@@ -2,6 +2,7 @@ package aws_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -9,8 +10,10 @@ import (
 	"testing/synctest"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud/aws"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 )
@@ -135,5 +138,27 @@ func TestRolesRefused(t *testing.T) {
 				t.Errorf("%v (%s), want %s, %q", err, fault.KindOf(err), tc.kind, tc.want)
 			}
 		})
+	}
+}
+
+// The policy reads a profile of any name. It has to be extended for a role that is not named ichor-*.
+func TestProfileAndRoleOfOtherNames(t *testing.T) { synctest.Test(t, testProfileAndRoleOfOtherNames) }
+
+func testProfileAndRoleOfOtherNames(t *testing.T) {
+	c := startCloud(t)
+	p := c.open(t, func(o *aws.Options) { o.InstanceProfile = "k8s-nodes" })
+	roles, err := p.MachineRoles(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, sees := range []func() string{
+		func() string { return fmt.Sprint(p.HasPolicy(t.Context(), roles[0], managedPolicy)) },
+		func() string { return fmt.Sprint(p.AttachPolicy(t.Context(), roles[0], managedPolicy)) },
+	} {
+		c.editPolicy(t)
+		advice.Follow(t, advice.Person{Sees: sees, Types: func([]string) string {
+			c.editPolicy(t, `role/ichor-*"`, `role/ichor-*", "`+roles[0]+`"`)
+			return ""
+		}}, "lack the permission", remedy.AllowRole(roles[0]))
 	}
 }
