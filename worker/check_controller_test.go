@@ -6,6 +6,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/worker/adapter"
 )
 
 // A spec that was sent with the temporal CLI has passed no command of Ichor.
@@ -21,7 +22,7 @@ func TestCheckCompletesAShortSpec(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, digest, err := checker{st}.Check(t.Context(), c)
+	got, digest, err := adapter.Checker{Store: st}.Check(t.Context(), c)
 	if err != nil || len(got.Spec.Manifests) != 1 || len(got.Spec.Secrets) != 1 {
 		t.Fatalf("got %+v, %v; want a manifest and a Secret", got.Spec, err)
 	}
@@ -29,7 +30,7 @@ func TestCheckCompletesAShortSpec(t *testing.T) {
 		t.Errorf("the manifest is not stored: %v", err)
 	}
 	for _, again := range []cluster.Cluster{c, got} {
-		if _, same, err := (checker{st}).Check(t.Context(), again); err != nil || same != digest {
+		if _, same, err := (adapter.Checker{Store: st}).Check(t.Context(), again); err != nil || same != digest {
 			t.Errorf("checked again: digest %s, want %s; %v", same, digest, err)
 		}
 	}

@@ -185,7 +185,7 @@ func (w *creation) activities() *cloudact.Cloud {
 		w.t.Fatal(err)
 	}
 	here := &http.Client{Transport: handled{f}}
-	return &cloudact.Cloud{Clouds: w.cloud, Store: w.kept, Configs: adapter.Configs{}, Factory: factoryAdapter{imagefactory.Factory{HTTP: here}}}
+	return &cloudact.Cloud{Clouds: w.cloud, Store: w.kept, Configs: adapter.Configs{}, Factory: adapter.Factory{Client: imagefactory.Factory{HTTP: here}}}
 }
 
 // handled answers requests to any host.

@@ -1,7 +1,9 @@
 package worker
 
 import (
+	"cmp"
 	"context"
+	"net/url"
 	"os"
 	"time"
 
@@ -72,10 +74,20 @@ func settingsResolver(st *store.Store) secrets.Resolver {
 	return resolve.New(resolve.Options{Objects: st, Kube: resolve.NewKube("")})
 }
 
+// newBackupStores limits the stores that specs may name as soon as the settings limit these or the variables.
+func newBackupStores(c config, st *store.Store) *adapter.BackupStores {
+	var allowed []string
+	if c.BackupStores != "" || c.SecretEnv != "" {
+		allowed = append([]string{}, settings.Split(c.BackupStores)...)
+	}
+	return adapter.NewBackupStores(st, cmp.Or(c.StoreKey, (&url.URL{Scheme: "file", Path: c.store().KeyFile()}).String()), allowed)
+}
+
 // newActivities creates the activities with clients of all outside systems.
 func newActivities(c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client, owned *ownership) runbook.Activities {
 	kept, stores, configs := newFencedStore(adapter.Store{Store: st}, owned), newBackupStores(c, st), sys.Configs
-	resolver, files, factory, machines := sys.Secrets, sys.Files, factoryAdapter{sys.Factory}, sys.Machines
+	resolver, files, factory, machines := sys.Secrets, sys.Files, adapter.Factory{Client: sys.Factory}, sys.Machines
+	checker := adapter.Checker{Store: st}
 	accounts := registry.WithPools(sys.Clouds, &poolStore{bodies: st, claims: st.Claims(), clusters: kept}, machines)
 	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}, Groups: groups{temporal}}
 	etcd := &etcdact.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
@@ -93,7 +105,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	sharedRoles := addons.Policies{Clouds: accounts, Store: kept}
 	ownRoles := roles.Account{Store: kept, Clouds: accounts, KeySet: talos.TokenKeySet, Timing: c.Timing}
 	records := &activities.Records{
-		Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now, Clouds: accounts, References: resolver,
+		Store: kept, Checker: checker, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now, Clouds: accounts, References: resolver,
 		Policies: sharedRoles, Roles: ownRoles, Namespace: kept.namespace, Claims: st.Claims(), Databases: databases,
 	}
 	return runbook.Activities{
@@ -123,7 +135,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		},
 		Datastore: &datastore.Datastore{Store: kept, Databases: databases, Machines: machines, Kube: kube, Timing: c.Timing, Now: time.Now},
 		Versions: &versionact.Versions{
-			Store: kept, Checker: checker{st}, Configs: configs, Factory: factory, Releases: factory, Machines: machines, Clouds: accounts,
+			Store: kept, Checker: checker, Configs: configs, Factory: factory, Releases: factory, Machines: machines, Clouds: accounts,
 			Secrets: resolver, Claims: adapter.PoolClaims{Store: st.Claims()}, Timing: c.Timing,
 		},
 		Preflight: &preflight.Preflight{

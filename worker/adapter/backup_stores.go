@@ -1,4 +1,4 @@
-package worker
+package adapter
 
 import (
 	"context"
@@ -12,15 +12,13 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/base/settings"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/worker/adapter"
 )
 
-// backupStores implements backup.BackupStores.
-type backupStores struct {
+// BackupStores implements backup.BackupStores.
+type BackupStores struct {
 	own *store.Store
 	key string // of the worker's store, which encrypts backups everywhere
 	// allowed are the beginnings of the URLs that specs may name. If it is nil, they may name any.
@@ -30,32 +28,26 @@ type backupStores struct {
 	open map[string]*store.Store // by URL; in use until the worker ends
 }
 
-func newBackupStores(c config, st *store.Store) *backupStores {
-	p := &backupStores{own: st, key: c.StoreKey, open: map[string]*store.Store{}}
-	if p.key == "" {
-		p.key = (&url.URL{Scheme: "file", Path: c.store().KeyFile()}).String()
-	}
-	if c.BackupStores != "" || c.SecretEnv != "" {
-		p.allowed = append([]string{}, settings.Split(c.BackupStores)...)
-	}
-	return p
+// NewBackupStores returns the stores of backups beside a worker's own. allowed is nil for all.
+func NewBackupStores(own *store.Store, key string, allowed []string) *BackupStores {
+	return &BackupStores{own: own, key: key, allowed: allowed, open: map[string]*store.Store{}}
 }
 
 // Open implements backup.BackupStores.
-func (p *backupStores) Open(ctx context.Context, where string) (backup.BackupStore, error) {
+func (p *BackupStores) Open(ctx context.Context, where string) (backup.BackupStore, error) {
 	return p.opened(ctx, where, store.Create)
 }
 
 // OpenFormer implements backup.BackupStores.
-func (p *backupStores) OpenFormer(ctx context.Context, where string) (backup.BackupStore, error) {
+func (p *BackupStores) OpenFormer(ctx context.Context, where string) (backup.BackupStore, error) {
 	return p.opened(ctx, where, store.Open)
 }
 
-func (p *backupStores) opened(
+func (p *BackupStores) opened(
 	ctx context.Context, where string, open func(context.Context, store.Options) (*store.Store, error),
 ) (backup.BackupStore, error) {
 	if where == "" {
-		return adapter.Backups{Store: p.own.Backups()}, nil
+		return Backups{Store: p.own.Backups()}, nil
 	}
 	if !p.allows(where) {
 		return nil, fault.New(fault.Invalid, "open the store of backups",
@@ -65,7 +57,7 @@ func (p *backupStores) opened(
 	st := p.open[where]
 	p.mu.Unlock()
 	if st != nil {
-		return adapter.Backups{Store: st.Backups()}, nil
+		return Backups{Store: st.Backups()}, nil
 	}
 	st, err := open(ctx, store.Options{URL: where, Key: p.key}) // without the lock: a store that is gone must not hold up the others
 	if err != nil {
@@ -74,13 +66,13 @@ func (p *backupStores) opened(
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if other := p.open[where]; other != nil { // opened meanwhile
-		return adapter.Backups{Store: other.Backups()}, st.Close()
+		return Backups{Store: other.Backups()}, st.Close()
 	}
 	p.open[where] = st
-	return adapter.Backups{Store: st.Backups()}, nil
+	return Backups{Store: st.Backups()}, nil
 }
 
-func (p *backupStores) allows(where string) bool {
+func (p *BackupStores) allows(where string) bool {
 	if p.allowed == nil {
 		return true
 	}
@@ -92,17 +84,17 @@ func (p *backupStores) allows(where string) bool {
 }
 
 // End implements backup.BackupStores.
-func (p *backupStores) End(ctx context.Context, e activities.EndedBackups) error {
+func (p *BackupStores) End(ctx context.Context, e activities.EndedBackups) error {
 	return p.own.Backups().End(ctx, store.EndedBackups(e))
 }
 
 // Prolong implements backup.BackupStores.
-func (p *backupStores) Prolong(ctx context.Context, ref cluster.Ref, until time.Time) error {
+func (p *BackupStores) Prolong(ctx context.Context, ref cluster.Ref, until time.Time) error {
 	return p.own.Backups().Prolong(ctx, ref, until)
 }
 
 // Ended implements backup.BackupStores.
-func (p *backupStores) Ended(ctx context.Context) ([]activities.EndedBackups, error) {
+func (p *BackupStores) Ended(ctx context.Context) ([]activities.EndedBackups, error) {
 	all, err := p.own.Backups().Ended(ctx)
 	out := make([]activities.EndedBackups, len(all))
 	for i, e := range all {
@@ -112,13 +104,13 @@ func (p *backupStores) Ended(ctx context.Context) ([]activities.EndedBackups, er
 }
 
 // ForgetEnded implements backup.BackupStores.
-func (p *backupStores) ForgetEnded(ctx context.Context, ref cluster.Ref) error {
+func (p *BackupStores) ForgetEnded(ctx context.Context, ref cluster.Ref) error {
 	return p.own.Backups().ForgetEnded(ctx, ref)
 }
 
 // PutBack implements backup.BackupStores. The keys come from a store that may be another one, so those outside the
 // cluster's folder are refused.
-func (p *backupStores) PutBack(ctx context.Context, ref cluster.Ref, objects map[string]secrets.Value) error {
+func (p *BackupStores) PutBack(ctx context.Context, ref cluster.Ref, objects map[string]secrets.Value) error {
 	for key, body := range objects {
 		if !strings.HasPrefix(key, store.InstancePrefix(ref)) && !strings.HasPrefix(key, cluster.BodyPrefix(ref.Name)) {
 			return fault.New(fault.Unsafe, "put back an object of the store", "%s does not belong to cluster %q (uid %s)", key, ref.Name, ref.UID)
