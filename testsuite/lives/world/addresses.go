@@ -10,6 +10,9 @@ import (
 // publicAddress returns the nth address of the cloud.
 func publicAddress(n int) string { return fmt.Sprintf("192.0.%d.%d", 2+n/254, 1+n%254) }
 
+// NextAddress gives the next machine the addresses 192.0.2.n and 10.0.0.n.
+func (w *World) NextAddress(n int) { w.change(func() { w.serial = n - 2 }) }
+
 // runAddress takes the public address from a stopped instance of EC2, and gives it another when it starts. The private one stays.
 func (w *World) runAddress(m *machine) {
 	switch stopped := m.State == cloud.MachineStopped; {

@@ -18,7 +18,7 @@ const (
 	ToCloud    System = "cloud"    // the name of a machine, an image or a resource that is created, or of a machine that is deleted
 	ToTalos    System = "Talos"    // the name of the machine, or the address if none has it
 	ToKube     System = "Kube"     // the name of the Node object, if the call is about one
-	ToStore    System = "store"    // the key or prefix; its methods are Read, List, Write and Delete
+	ToStore    System = "store"    // the key or prefix, after "HOST:" for a further store; its methods are Read, List, Write and Delete
 	ToDatabase System = "database" // its address
 	ToBucket   System = "bucket"   // the folder of the replica
 )

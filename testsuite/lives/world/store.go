@@ -3,7 +3,6 @@ package world
 import (
 	"context"
 	"encoding/base64"
-	"errors"
 	"maps"
 	"net/url"
 	"slices"
@@ -16,7 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
-// Hosts in the URLs of the store. The first two have the same objects, and only the first is ever away.
+// Hosts in the URLs of the store. The first two have the same objects, and only the first is ever away. Each other host is a further store.
 const (
 	storeScheme  = "world"
 	usedHost     = "store"
@@ -28,6 +27,8 @@ type stores struct {
 	objects, copied *objects
 	used, observed  *store.Store
 	claims          *store.Claims
+	// further has the objects of other hosts.
+	further sync.Map
 }
 
 // current is the world whose store the URLs name: gocloud takes one opener for a scheme in a process.
@@ -48,7 +49,8 @@ func (opener) OpenBucketURL(_ context.Context, u *url.URL) (*blob.Bucket, error)
 	case copiedHost:
 		return blob.NewBucket(bucket{objects: w.stores.copied}), nil
 	}
-	return nil, errors.New("no such bucket")
+	further, _ := w.stores.further.LoadOrStore(u.Host, &objects{all: map[string]stored{}})
+	return blob.NewBucket(bucket{objects: further.(*objects), w: w, host: u.Host + ":"}), nil
 }
 
 func (w *World) openStores() {

@@ -12,6 +12,8 @@ import (
 
 	"gocloud.dev/blob/driver"
 	"gocloud.dev/gcerrors"
+
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 type objects struct {
@@ -30,6 +32,8 @@ type bucket struct {
 	objects *objects
 	// w is nil for one that has neither faults nor hooks.
 	w *World
+	// host begins the targets of the calls of a further store.
+	host string
 }
 
 func (b bucket) with(ctx context.Context, method, key string, f func(all map[string]stored) error) error {
@@ -47,7 +51,7 @@ func (b bucket) with(ctx context.Context, method, key string, f func(all map[str
 	if b.w == nil {
 		return effect()
 	}
-	return line{b.w, Call{System: ToStore, Method: method, Target: key, Writes: method == "Write" || method == "Delete"}}.intercepted(ctx, effect)
+	return line{b.w, Call{System: ToStore, Method: method, Target: b.host + key, Writes: method == "Write" || method == "Delete"}}.intercepted(ctx, effect)
 }
 
 func (bucket) ErrorCode(err error) gcerrors.ErrorCode {
@@ -56,6 +60,8 @@ func (bucket) ErrorCode(err error) gcerrors.ErrorCode {
 		return gcerrors.NotFound
 	case errors.Is(err, fs.ErrExist):
 		return gcerrors.FailedPrecondition
+	case fault.Is(err, fault.Unauthorized):
+		return gcerrors.PermissionDenied
 	}
 	return gcerrors.Unknown
 }
@@ -66,13 +72,17 @@ func (b bucket) ListPaged(ctx context.Context, opts *driver.ListOptions) (*drive
 	var page driver.ListPage
 	err := b.with(ctx, "List", opts.Prefix, func(all map[string]stored) error {
 		for key, o := range all {
-			if strings.HasPrefix(key, opts.Prefix) {
+			rest, below := strings.CutPrefix(key, opts.Prefix)
+			if folder, _, deeper := strings.Cut(rest, opts.Delimiter); below && deeper && opts.Delimiter != "" {
+				page.Objects = append(page.Objects, &driver.ListObject{Key: opts.Prefix + folder + opts.Delimiter, IsDir: true})
+			} else if below {
 				page.Objects = append(page.Objects, &driver.ListObject{Key: key, ModTime: o.at, Size: int64(len(o.body))})
 			}
 		}
 		return nil
 	})
 	slices.SortFunc(page.Objects, func(a, b *driver.ListObject) int { return strings.Compare(a.Key, b.Key) })
+	page.Objects = slices.CompactFunc(page.Objects, func(a, b *driver.ListObject) bool { return a.Key == b.Key })
 	return &page, err
 }
 
