@@ -1,9 +1,7 @@
 package activities
 
-// Most tests of this package are external, since their fixture imports it. These are the unexported names that they use.
+// Tests of this package are external if they use the fixture, which imports it. These are the unexported names that they use.
 var (
-	CompleteNode = (*ConfigCompletion).node
-	IDOf         = idOf
-	NoteFormer   = noteFormer
-	SamePinned   = samePinned
+	IDOf       = idOf
+	NoteFormer = noteFormer
 )

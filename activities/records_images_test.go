@@ -44,3 +44,19 @@ func TestRetireImagesOfGroups(t *testing.T) {
 		t.Error("ids of images are mixed up")
 	}
 }
+
+func TestVersionsOfImages(t *testing.T) {
+	for image, want := range map[string]string{
+		"ghcr.io/siderolabs/kubelet:v1.36.3":         "v1.36.3",
+		"ghcr.io/siderolabs/kubelet:v1.36.3-slim":    "v1.36.3",
+		"host:5000/kube-apiserver:v1.36.3@sha256:00": "v1.36.3",
+		"host:5000/kube-apiserver":                   "host:5000/kube-apiserver",
+		"v1.36.3":                                    "v1.36.3",
+		"":                                           "",
+		"registry.k8s.io/kube-scheduler:v1.37.0-rc.1": "v1.37.0-rc.1",
+	} {
+		if got := activities.TagOf(image); got != want {
+			t.Errorf("TagOf(%q) = %q, want %q", image, got, want)
+		}
+	}
+}

@@ -81,7 +81,7 @@ func TestPollEndsAtOnceWhenWaitingCannotHelp(t *testing.T) {
 }
 
 func TestPollSaysWhatWasMissing(t *testing.T) {
-	err := (&fixture.Group{}).Run(t, func(ctx context.Context) error {
+	err := fixture.Run(t, func(ctx context.Context) error {
 		return attempt.Poll(ctx, "wait for etcd", time.Millisecond, func(context.Context) (bool, string, error) {
 			return false, "2 of 3 voters", fault.New(fault.Unavailable, "ask cp-1", "refused")
 		})

@@ -22,7 +22,7 @@ import (
 // timeout of the check that the deadline interrupted.
 func TestLastCheckIsInterrupted(t *testing.T) {
 	checks := 0
-	err := (&fixture.Group{}).Run(t, func(ctx context.Context) error {
+	err := fixture.Run(t, func(ctx context.Context) error {
 		return attempt.Poll(ctx, "wait", time.Millisecond, func(ctx context.Context) (bool, string, error) {
 			if checks++; checks < 3 {
 				return false, "two of three", nil
@@ -35,7 +35,7 @@ func TestLastCheckIsInterrupted(t *testing.T) {
 	if checks != 3 {
 		t.Errorf("%d checks", checks)
 	}
-	err = (&fixture.Group{}).Run(t, func(ctx context.Context) error {
+	err = fixture.Run(t, func(ctx context.Context) error {
 		return attempt.Poll(ctx, "wait", time.Millisecond, func(ctx context.Context) (bool, string, error) {
 			<-ctx.Done()
 			return false, "no answer", fault.Wrap(fault.Unavailable, "ask", ctx.Err())
@@ -113,4 +113,28 @@ func TestPollsThatBeganApartCheckTogether(t *testing.T) {
 			t.Errorf("the pause after a common check is %s, want %s", got, every)
 		}
 	})
+}
+
+// TestStable checks that the time starts again after an interruption.
+func TestStable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := attempt.Stable{Need: 10 * time.Second}
+		check := func(want bool) {
+			t.Helper()
+			if done, saw := s.Holds(); done != want {
+				t.Errorf("done is %v: %s", done, saw)
+			}
+		}
+		check(false)
+		time.Sleep(9 * time.Second)
+		check(false)
+		s.Broken()
+		time.Sleep(9 * time.Second)
+		check(false)
+		time.Sleep(10 * time.Second)
+		check(true)
+	})
+	if done, _ := (&attempt.Stable{}).Holds(); !done {
+		t.Error("nothing to hold for is not enough")
+	}
 }

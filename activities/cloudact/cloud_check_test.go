@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -25,7 +26,7 @@ func TestCheckAccountNamesEverythingAtOnce(t *testing.T) {
 	spec.ControlPlane.Replicas, spec.Cloud.Provider = 3, "x"
 	spec.Secrets = []cluster.KubeSecret{{From: "env:TOKEN"}}
 	quota := cloud.AccountProblem{Field: "spec.nodeGroups[0]", Problem: "5 servers are left, 9 are needed", Remedy: "ask for more"}
-	a := &fixture.Askable{Group: &fixture.Group{Offered: fixture.MixedFlavors}, Lacks: []cloud.AccountProblem{quota}}
+	a := &askable{Offered: fixture.MixedFlavors, Lacks: []cloud.AccountProblem{quota}}
 	c := &cloudact.Cloud{Clouds: a, Secrets: a, Factory: fixture.NamingFactory{Refuses: "nvidia"}}
 	got, err := cloudact.Lacks(c, t.Context(), wire.CheckAccountInput{Name: "demo", Spec: spec})
 	if err != nil {
@@ -58,7 +59,7 @@ func TestCheckAccountTellsAWrongClock(t *testing.T) {
 		-2 * time.Hour: "the clock of ichor-worker's machine is 2h0m0s behind the cloud's, " +
 			"so machines and clusters will refuse the certificates that it issues",
 	} {
-		a := &fixture.Askable{Group: &fixture.Group{Offered: fixture.MixedFlavors}, Skew: ahead}
+		a := &askable{Offered: fixture.MixedFlavors, Skew: ahead}
 		got, err := cloudact.Lacks(&cloudact.Cloud{Clouds: a}, t.Context(),
 			wire.CheckAccountInput{Name: "demo", Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}})
 		if err != nil {
@@ -76,7 +77,7 @@ func TestCheckAccountTellsAWrongClock(t *testing.T) {
 
 // An unknown flavor is reported with its field in the spec, without a check of its quota.
 func TestCheckAccountOfUnknownSizes(t *testing.T) {
-	a := &fixture.Askable{Group: &fixture.Group{Offered: fixture.MixedFlavors[:1]}}
+	a := &askable{Offered: fixture.MixedFlavors[:1]}
 	c := &cloudact.Cloud{Clouds: a, Secrets: a, Factory: fixture.NamingFactory{}}
 	spec := fixture.MixedSpec()
 	spec.ControlPlane.Replicas, spec.Cloud.Provider = 3, "x"
@@ -99,7 +100,7 @@ func TestCheckAccountWithoutMachines(t *testing.T) {
 		"refused credentials":  {spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}, closed: refused, kind: fault.Unauthorized},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &cloudact.Cloud{Clouds: &fixture.Askable{Group: &fixture.Group{}, Closed: tc.closed}}
+			c := &cloudact.Cloud{Clouds: &askable{Closed: tc.closed}}
 			got, err := cloudact.Lacks(c, t.Context(), wire.CheckAccountInput{Name: "demo", Spec: tc.spec})
 			if (err != nil) != (tc.kind != "") || err != nil && fault.KindOf(err) != tc.kind {
 				t.Fatalf("error %v, want kind %q", err, tc.kind)
@@ -115,7 +116,7 @@ func TestCheckAccountWithoutMachines(t *testing.T) {
 }
 
 func TestSynchronisedClockIsAccepted(t *testing.T) {
-	a := &fixture.Askable{Group: &fixture.Group{Offered: fixture.MixedFlavors}, Skew: time.Hour}
+	a := &askable{Offered: fixture.MixedFlavors, Skew: time.Hour}
 	advice.Follow(t, advice.Person{
 		Sees: func() string {
 			in := wire.CheckAccountInput{Name: "demo", Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}}
@@ -130,7 +131,7 @@ func TestSynchronisedClockIsAccepted(t *testing.T) {
 
 // surveying is a cloud whose regions differ between accounts.
 type surveying struct {
-	*fixture.Group
+	*askable
 	offer cloud.Offer
 	err   error
 }
@@ -155,7 +156,7 @@ func TestOfferHasTheSurvey(t *testing.T) {
 		"no credentials": {cloud: surveying{err: &fault.Error{Kind: fault.Unavailable, Reason: fault.NoCredentials}}, kind: fault.Unauthorized},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tc.cloud.Group = &fixture.Group{Offered: fixture.MixedFlavors}
+			tc.cloud.askable = &askable{Offered: fixture.MixedFlavors}
 			in := wire.CheckAccountInput{Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}, Offer: true}
 			got, err := cloudact.Lacks(&cloudact.Cloud{Clouds: tc.cloud, Releases: tc.cloud}, t.Context(), in)
 			if diff := cmp.Diff(tc.want, got.Offer); diff != "" || fault.KindOf(err) != tc.kind {
@@ -163,4 +164,32 @@ func TestOfferHasTheSurvey(t *testing.T) {
 			}
 		})
 	}
+}
+
+var workers = cloud.Owner{Cluster: fixture.Ref, Group: "worker"}
+
+// askable is an account with canned answers to a check.
+type askable struct {
+	cloud.Provider
+	Offered []cloud.Flavor
+	Lacks   []cloud.AccountProblem
+	Asked   []cloud.Needs
+	Closed  error
+	Skew    time.Duration
+}
+
+func (a *askable) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
+	return a, "acc0", a.Closed
+}
+func (a *askable) Capabilities() cloud.Capabilities                { return cloud.Capabilities{} }
+func (a *askable) Flavors(context.Context) ([]cloud.Flavor, error) { return a.Offered, nil }
+func (a *askable) Ahead() time.Duration                            { return a.Skew }
+
+func (a *askable) CheckAccount(_ context.Context, n cloud.Needs) ([]cloud.AccountProblem, error) {
+	a.Asked = append(a.Asked, n)
+	return a.Lacks, nil
+}
+
+func (a *askable) Resolve(context.Context, secrets.Ref) (secrets.Value, error) {
+	return secrets.Value{}, fault.New(fault.NotFound, "resolve", "nothing there")
 }

@@ -128,7 +128,8 @@ func (e *endingCloud) DeleteResource(_ context.Context, r cloud.Resource) (bool,
 func newEndingCloud(n int) *endingCloud {
 	e := &endingCloud{checks: map[string]int{}, errs: map[string][]error{}}
 	for i := range n {
-		e.machines = append(e.machines, fixture.Machine(fmt.Sprint("m", i), fmt.Sprint(i), cloud.MachineRunning))
+		ref := cloud.MachineRef{Owner: workers, ID: fmt.Sprint("m", i), Cloud: fmt.Sprint(i)}
+		e.machines = append(e.machines, cloud.Machine{Ref: ref, Name: "demo-worker-" + ref.ID, State: cloud.MachineRunning})
 	}
 	add := func(kind, id, parent string, d *cloud.Deletion) {
 		e.resources = append(e.resources, cloud.Resource{Kind: kind, ID: id, Name: id, Parent: parent, Deletion: d})
@@ -144,10 +145,8 @@ func newEndingCloud(n int) *endingCloud {
 }
 
 // cloudOf returns the activities of a cluster in this cloud.
-func (e *endingCloud) cloudOf(s *fixture.Group) *cloudact.Cloud {
-	c := s.Cloud()
-	c.Clouds = e
-	return c
+func (e *endingCloud) cloudOf() *cloudact.Cloud {
+	return &cloudact.Cloud{Clouds: e, Store: fixture.Records{Rec: cluster.Record{Ref: fixture.Ref, Accounts: []string{"A"}}}, Timing: fixture.Quick}
 }
 
 func TestDeleteMachines(t *testing.T) {
@@ -170,7 +169,7 @@ func TestDeleteMachines(t *testing.T) {
 		"one has gone, others begin": {prepare: func(e *endingCloud) { e.machines = e.machines[1:] }, log: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e, s := newEndingCloud(3), &fixture.Group{Account: "A", Accounts: []string{"A"}}
+			e := newEndingCloud(3)
 			var refs []cloud.MachineRef
 			for _, m := range e.machines {
 				refs = append(refs, m.Ref)
@@ -178,8 +177,8 @@ func TestDeleteMachines(t *testing.T) {
 			if tc.prepare != nil {
 				tc.prepare(e)
 			}
-			err := s.Run(t, func(ctx context.Context) error {
-				return e.cloudOf(s).DeleteMachines(ctx, cloudact.DeleteMachinesInput{Machines: refs, Request: tc.request})
+			err := fixture.Run(t, func(ctx context.Context) error {
+				return e.cloudOf().DeleteMachines(ctx, cloudact.DeleteMachinesInput{Machines: refs, Request: tc.request})
 			})
 			fixture.WantType(t, err, tc.want)
 			if len(e.log) != tc.log || len(e.machines) != tc.left {
@@ -192,10 +191,9 @@ func TestDeleteMachines(t *testing.T) {
 // deleteResources runs the activity and returns its result.
 func deleteResources(t *testing.T, e *endingCloud, machines bool) (cloudact.DeleteResourcesResult, error) {
 	t.Helper()
-	s := &fixture.Group{Account: "A", Accounts: []string{"A"}}
 	var out cloudact.DeleteResourcesResult
-	err := s.Run(t, func(ctx context.Context) (err error) {
-		out, err = e.cloudOf(s).DeleteResources(ctx, cloudact.DeleteResourcesInput{Owner: cloud.Owner{Cluster: fixture.Ref}, Machines: machines})
+	err := fixture.Run(t, func(ctx context.Context) (err error) {
+		out, err = e.cloudOf().DeleteResources(ctx, cloudact.DeleteResourcesInput{Owner: cloud.Owner{Cluster: fixture.Ref}, Machines: machines})
 		return err
 	})
 	return out, err
@@ -276,10 +274,10 @@ func TestWaitDeleted(t *testing.T) {
 		"everything is as ever": {func(*endingCloud) {}, 2, 7},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e, s := newEndingCloud(2), &fixture.Group{Account: "A", Accounts: []string{"A"}}
+			e := newEndingCloud(2)
 			tc.prepare(e)
-			err := s.Run(t, func(ctx context.Context) error {
-				out, err := e.cloudOf(s).WaitDeleted(ctx, cloudact.ListOwnedInput{Owner: cloud.Owner{Cluster: fixture.Ref}})
+			err := fixture.Run(t, func(ctx context.Context) error {
+				out, err := e.cloudOf().WaitDeleted(ctx, cloudact.ListOwnedInput{Owner: cloud.Owner{Cluster: fixture.Ref}})
 				if len(out.Machines) != tc.machines || len(out.Resources) != tc.resources {
 					t.Errorf("left: %+v", out)
 				}

@@ -20,7 +20,7 @@ import (
 
 // withRoles is an account whose machines have a role, unless reading it fails.
 type withRoles struct {
-	*fixture.Askable
+	*askable
 	cloud.Roles
 	rolesErr, flavorsErr error
 }
@@ -78,7 +78,7 @@ func TestMachinesWithoutARole(t *testing.T) {
 			if !tc.ownController {
 				spec.Manifests = []cluster.Manifest{{Name: cluster.ControllerManifest, BuiltinFor: "v1.36"}}
 			}
-			a := withRoles{Askable: &fixture.Askable{Group: &fixture.Group{}}, rolesErr: tc.rolesErr}
+			a := withRoles{askable: &askable{}, rolesErr: tc.rolesErr}
 			c := &cloudact.Cloud{Clouds: a, Factory: fixture.NamingFactory{}, Store: inPhase{phase: tc.phase, controlPlanes: tc.controlPlanes}}
 			got, err := cloudact.Lacks(c, t.Context(), wire.CheckAccountInput{Name: "demo", Spec: spec})
 			if err != nil || len(got.Lacks) != tc.lacks || len(got.Warnings) != tc.warnings {
@@ -98,8 +98,8 @@ func TestMachinesWithoutARole(t *testing.T) {
 func TestUncertainProblemsAreWarnings(t *testing.T) {
 	spec := fixture.MixedSpec()
 	spec.ControlPlane.Replicas, spec.Cloud.Provider = 1, "x"
-	a := &fixture.Askable{
-		Group: &fixture.Group{Offered: fixture.MixedFlavors}, Lacks: []cloud.AccountProblem{{Problem: "a dry run is refused", Uncertain: true}},
+	a := &askable{
+		Offered: fixture.MixedFlavors, Lacks: []cloud.AccountProblem{{Problem: "a dry run is refused", Uncertain: true}},
 	}
 	got, err := cloudact.Lacks(&cloudact.Cloud{Clouds: a, Factory: fixture.NamingFactory{}}, t.Context(), wire.CheckAccountInput{Spec: spec})
 	if err != nil || len(got.Lacks) != 0 || len(got.Warnings) != 1 {
@@ -109,7 +109,7 @@ func TestUncertainProblemsAreWarnings(t *testing.T) {
 
 func TestCheckAccountDoesNotWaitForCredentials(t *testing.T) {
 	for reason, want := range map[fault.Reason]fault.Kind{fault.NoCredentials: fault.Unauthorized, "": fault.Unavailable} {
-		a := withRoles{Askable: &fixture.Askable{Group: &fixture.Group{}}, flavorsErr: &fault.Error{Kind: fault.Unavailable, Reason: reason}}
+		a := withRoles{askable: &askable{}, flavorsErr: &fault.Error{Kind: fault.Unavailable, Reason: reason}}
 		in := wire.CheckAccountInput{Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}}
 		if _, err := cloudact.Lacks(&cloudact.Cloud{Clouds: a}, t.Context(), in); fault.KindOf(err) != want {
 			t.Errorf("with the reason %q: %s, want %s", reason, fault.KindOf(err), want)

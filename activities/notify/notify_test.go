@@ -168,7 +168,7 @@ func (n namedSecrets) Publish(ctx context.Context, _ plan.NoticesUpdate) error {
 // A store that does not answer leaves time to publish.
 func TestPublishWithoutTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Notices{Store: fixture.SilentRecords{}, Queue: namedSecrets("")}
+		n := &Notices{Store: fixture.Records{Silent: true}, Queue: namedSecrets("")}
 		err := fixture.Execute(t, nil, func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 			defer cancel()
@@ -219,7 +219,7 @@ func TestReceiversOfACluster(t *testing.T) {
 				},
 			}
 			var got FindReceiversResult
-			err := (&fixture.Group{}).Run(t, func(ctx context.Context) (err error) {
+			err := fixture.Run(t, func(ctx context.Context) (err error) {
 				got, err = n.FindReceivers(ctx, FindReceiversInput{Cluster: "demo"})
 				return err
 			})
@@ -229,12 +229,12 @@ func TestReceiversOfACluster(t *testing.T) {
 			if diff := cmp.Diff(tc.want, got.Receivers); diff != "" {
 				t.Error(diff)
 			}
-			err = (&fixture.Group{}).Run(t, func(ctx context.Context) error { return n.PublishNotices(ctx, plan.NoticesUpdate{Cluster: "demo"}) })
+			err = fixture.Run(t, func(ctx context.Context) error { return n.PublishNotices(ctx, plan.NoticesUpdate{Cluster: "demo"}) })
 			fixture.WantType(t, err, tc.published)
 			if len(got.Receivers) == 0 {
 				return
 			}
-			err = (&fixture.Group{}).Run(t, func(ctx context.Context) error {
+			err = fixture.Run(t, func(ctx context.Context) error {
 				return n.SendNotice(ctx, SendNoticeInput{Receiver: got.Receivers[0], Message: blockedMessage()})
 			})
 			if err != nil || posted != tc.url {
@@ -263,7 +263,7 @@ func TestSendNoticeErrors(t *testing.T) {
 				Secrets: namedSecrets("specs"), Now: func() time.Time { return noticed },
 				Post: func(context.Context, string, map[string]string, []byte) error { return tc.answer },
 			}
-			err := (&fixture.Group{}).Run(t, func(ctx context.Context) error {
+			err := fixture.Run(t, func(ctx context.Context) error {
 				return n.SendNotice(ctx, SendNoticeInput{Receiver: tc.to, Message: blockedMessage()})
 			})
 			fixture.WantType(t, err, tc.want)

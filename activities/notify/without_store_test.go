@@ -21,7 +21,7 @@ func TestReceiversWithoutTheStore(t *testing.T) {
 	} {
 		n := &Notices{Store: noticeRecords{err: fault.New(kind, "list", "no")}, Receivers: own}
 		var got FindReceiversResult
-		err := (&fixture.Group{}).Run(t, func(ctx context.Context) (err error) {
+		err := fixture.Run(t, func(ctx context.Context) (err error) {
 			got, err = n.FindReceivers(ctx, FindReceiversInput{Cluster: "demo", IgnoreStoreError: true})
 			return err
 		})
@@ -48,7 +48,7 @@ func TestReferencesOfReceiversAreRemembered(t *testing.T) {
 		posted = url
 		return nil
 	}}
-	fixture.WantType(t, (&fixture.Group{}).Run(t, func(ctx context.Context) error {
+	fixture.WantType(t, fixture.Run(t, func(ctx context.Context) error {
 		Remember(ctx, n, []cluster.Receiver{to})
 		return nil
 	}), "")
@@ -56,7 +56,7 @@ func TestReferencesOfReceiversAreRemembered(t *testing.T) {
 		{fault.Unavailable, ""}, {fault.Unauthorized, ""}, {fault.NotFound, fault.NotFound}, {fault.Unavailable, fault.Unavailable},
 	} {
 		from.err, posted = fault.New(step.store, "read", "no"), ""
-		fixture.WantType(t, (&fixture.Group{}).Run(t, func(ctx context.Context) error {
+		fixture.WantType(t, fixture.Run(t, func(ctx context.Context) error {
 			return n.SendNotice(ctx, SendNoticeInput{Receiver: to, Message: blockedMessage()})
 		}), step.want)
 		if (posted == "https://specs.example.com/secrets/chat") != (step.want == "") {

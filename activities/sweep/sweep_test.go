@@ -30,9 +30,8 @@ func (e *ended) DeleteBackups(context.Context, cluster.Ref) error {
 // name.
 func TestSchedulesOfALaterCluster(t *testing.T) {
 	for uid, want := range map[string]int{fixture.Ref.UID: 2, "later": 0} {
-		s, e := fixture.New(), &ended{}
-		s.Rec.Ref.UID = uid
-		sweeps := &Sweeps{Store: fixture.Store{Cluster: s}, Schedules: e, Backups: e}
+		rec, e := cluster.Record{Ref: cluster.Ref{Name: fixture.Ref.Name, UID: uid}}, &ended{}
+		sweeps := &Sweeps{Store: fixture.Records{Rec: rec}, Schedules: e, Backups: e}
 		fixture.WantType(t, fixture.Do(t, sweeps.DeleteSweep, EnsureSweepInput{Ref: fixture.Ref}), "")
 		if e.n != want {
 			t.Errorf("record of %s: ended %d schedules, want %d", uid, e.n, want)

@@ -1,19 +1,12 @@
 package versionact_test
 
 import (
-	"context"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/ichor-project/ichor/activities/versionact"
-	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -81,110 +74,4 @@ func TestFormerMachines(t *testing.T) {
 			}
 		}
 	}
-}
-
-// Replacements need room for as many machines as are replaced at the same time, and a new group for all of its first ones.
-func TestResolveUpgradeAsksTheAccount(t *testing.T) {
-	quota := cloud.AccountProblem{Field: "spec.nodeGroups[0].flavor", Problem: "3 servers are left", Remedy: "ask for more"}
-	for name, tc := range map[string]struct {
-		change func(*cluster.Spec)
-		lack   cloud.AccountProblem
-		atOnce string
-		asked  []int // machines by group
-		want   fault.Kind
-	}{
-		"only versions": {change: func(s *cluster.Spec) { s.Kubernetes.Version = "v1.35.2" }, lack: quota},
-		"another flavor": {
-			change: func(s *cluster.Spec) { s.NodeGroups[0].Flavor = "large" }, lack: quota, asked: []int{1}, want: fault.Invalid,
-		},
-		"half of four machines at once": {
-			change: func(s *cluster.Spec) { s.NodeGroups[0].Flavor = "large" }, lack: quota, atOnce: "50%", asked: []int{2}, want: fault.Invalid,
-		},
-		"no room to grow later": {
-			change: func(s *cluster.Spec) { s.NodeGroups[0].Flavor = "large" },
-			lack:   cloud.AccountProblem{Problem: "few are left", Later: true}, asked: []int{1},
-		},
-		"a new group": {
-			change: func(s *cluster.Spec) {
-				s.NodeGroups = append(s.NodeGroups, cluster.NodeGroup{Name: "db", Flavor: "small", Min: 3, Max: 4})
-			},
-			lack: quota, asked: []int{3}, want: fault.Invalid,
-		},
-		"more control planes": {change: func(s *cluster.Spec) { s.ControlPlane.Replicas = 5 }, lack: quota, asked: []int{2}, want: fault.Invalid},
-		"other control planes": {
-			change: func(s *cluster.Spec) { s.ControlPlane.Flavor = "large" }, lack: quota, asked: []int{1}, want: fault.Invalid,
-		},
-		"more and other control planes": {
-			change: func(s *cluster.Spec) { s.ControlPlane.Replicas, s.ControlPlane.Flavor = 5, "large" }, lack: quota, asked: []int{3}, want: fault.Invalid,
-		},
-		"fewer and other control planes": {change: func(s *cluster.Spec) { s.ControlPlane.Replicas, s.ControlPlane.Flavor = 1, "large" }, lack: quota},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := fixture.New()
-			u := s.Activities()
-			a := &fixture.Askable{Group: &fixture.Group{Offered: []cloud.Flavor{{Name: "small"}, {Name: "large"}}}, Lacks: []cloud.AccountProblem{tc.lack}}
-			for range 4 {
-				a.Machines = append(a.Machines, cloud.Machine{Ref: cloud.MachineRef{Owner: fixture.Owner}})
-			}
-			u.Versions.Clouds = a
-			spec := s.Rec.Spec
-			spec.NodeGroups = slices.Clone(spec.NodeGroups)
-			tc.change(&spec)
-			_, err := fixture.Act(t, u.ResolveUpgrade, versionact.ResolveUpgradeInput{
-				Name: "demo", Change: wire.UpgradeChange{Spec: &spec}, Strategy: upgradeplan.UpgradeStrategy{MaxUnavailable: tc.atOnce},
-			})
-			if tc.want == "" {
-				fixture.WantType(t, err, "")
-			} else {
-				fixture.WantType(t, err, tc.want, "spec.nodeGroups[0].flavor: 3 servers are left; ask for more")
-			}
-			var asked []int
-			for _, n := range a.Asked {
-				for _, m := range n.Machines {
-					asked = append(asked, m.Now)
-				}
-			}
-			if diff := cmp.Diff(tc.asked, asked); diff != "" {
-				t.Errorf("machines that the account was asked for (-want +got):\n%s", diff)
-			}
-		})
-	}
-}
-
-// openedAccount is the cloud of a fixture, which notes the references that open it.
-type openedAccount struct {
-	*fixture.Cluster
-	opened []string
-}
-
-func (a *openedAccount) Open(ctx context.Context, c cluster.Cloud) (cloud.Provider, string, error) {
-	a.opened = append(a.opened, c.Credentials)
-	return a.Cluster.Open(ctx, c)
-}
-
-// Other credentials are accepted if they open the account of the cluster, and all stages use and record them.
-func TestUpgradeChangesCredentials(t *testing.T) {
-	s := fixture.New()
-	u := s.Activities()
-	a := &openedAccount{Cluster: s}
-	u.Versions.Clouds = a
-	s.Rec.Accounts = []string{"former"}
-	spec := s.Rec.Spec
-	spec.Cloud.Credentials, spec.Kubernetes.Version = "env:OTHER", "v1.36.2"
-	in := versionact.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{Spec: &spec}}
-	out, err := fixture.Act(t, u.ResolveUpgrade, in)
-	fixture.WantType(t, err, "")
-	for _, kubernetes := range []string{"v1.35.1", "v1.36.2"} {
-		stage, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, out.Spec, "v1.13.5", fixture.SchematicA, kubernetes))
-		fixture.WantType(t, err, "")
-		if stage.Spec.Cloud.Credentials != "env:OTHER" {
-			t.Errorf("the stage to Kubernetes %s records %q", kubernetes, stage.Spec.Cloud.Credentials)
-		}
-	}
-	if slices.ContainsFunc(a.opened, func(ref string) bool { return ref != "env:OTHER" }) {
-		t.Errorf("opened with %v", a.opened)
-	}
-	s.Rec.Accounts, s.Machines = []string{"former"}, nil // an account in which the cluster has nothing
-	_, err = fixture.Act(t, u.ResolveUpgrade, in)
-	fixture.WantType(t, err, fault.Unauthorized, "another account")
 }

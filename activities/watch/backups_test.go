@@ -14,7 +14,7 @@ import (
 
 // Only the watch of control planes reads backups, and an unreachable store does not end what is known.
 func TestSeeBackupsWithoutTheStore(t *testing.T) {
-	w := &Watch{Backups: &backup.Backups{Store: fixture.FailingRecords{Err: fault.New(fault.Unavailable, "read", "no answer")}}}
+	w := &Watch{Backups: &backup.Backups{Store: fixture.Records{Err: fault.New(fault.Unavailable, "read", "no answer")}}}
 	paused := &cluster.StoppedBackups{Paused: "paused"}
 	for name, tc := range map[string]struct {
 		etcd        bool

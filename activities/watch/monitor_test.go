@@ -21,7 +21,8 @@ import (
 
 // oneNode is a Kubernetes API with the node a.
 type oneNode struct {
-	fixture.KubeOf
+	activities.Kubernetes
+	activities.KubeAPI
 	// list returns whether the node is ready.
 	list func(context.Context) bool
 }
@@ -50,8 +51,9 @@ type restingGroup struct {
 
 func newRestingGroup(every time.Duration, list func(context.Context) bool) (*restingGroup, *Watch) {
 	nodes := WatchNodesInput{Cluster: fixture.Ref, Kube: wire.KubeTarget{Ref: fixture.Ref}, Nodes: []string{"a"}}
-	g, s := &restingGroup{in: AwaitChangeInput{Nodes: nodes, Every: every}, started: time.Now(), woken: make(chan struct{})}, &fixture.Group{}
-	kube := &activities.KubeClients{Kube: oneNode{fixture.KubeOf{Group: s}, list}, Store: fixture.StoreOf{Group: s}}
+	g := &restingGroup{in: AwaitChangeInput{Nodes: nodes, Every: every}, started: time.Now(), woken: make(chan struct{})}
+	rec := cluster.Record{Ref: fixture.Ref, Endpoint: "https://192.0.2.1", Pinned: cluster.Pinned{Bundle: "bundle"}}
+	kube := &activities.KubeClients{Kube: oneNode{list: list}, Store: fixture.Records{Rec: rec}}
 	return g, &Watch{Kube: kube, Timing: wire.DefaultTiming(), Monitored: g, MonitorSlots: 2}
 }
 

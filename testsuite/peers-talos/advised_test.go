@@ -15,12 +15,14 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
 	"github.com/ichor-project/ichor/testsuite/fixture"
+	"github.com/ichor-project/ichor/testsuite/lives/bench"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -30,12 +32,12 @@ const (
 	newTalos = "v1.14.1"
 )
 
-// advised is a cluster about which Ichor's activities give advice. They reach the nodes by the real client; store and factory are a fixture's.
+// advised is a cluster about which Ichor's activities give advice. They reach the nodes by the real client; the rest is the bench's.
 type advised struct {
 	t        *testing.T
 	cloud    *nodetest.Cloud
 	ctl      *talosctl
-	fake     *fixture.Cluster
+	bench    *bench.Cluster
 	bundle   secrets.Value
 	machines activities.Machines
 	kube     *activities.KubeClients
@@ -48,13 +50,14 @@ type advised struct {
 func newAdvised(t *testing.T, l *nodetest.Cloud, p *nodetest.PKI, servers ...guest.Server) *advised {
 	t.Helper()
 	bundle, err := yaml.Marshal(p.Bundle)
-	a := &advised{t: t, cloud: l, ctl: newTalosctl(t, p, servers[0]), fake: fixture.New(), bundle: secrets.NewValue(bundle), machines: talos.Machines{}}
+	a := &advised{t: t, cloud: l, ctl: newTalosctl(t, p, servers[0]), bench: bench.Setup{}.New(t), bundle: secrets.NewValue(bundle), machines: talos.Machines{}}
 	a.must(err)
-	a.kube, a.env = a.fake.Activities().Clients, []string{"TALOSCONFIG=" + a.ctl.talosconfig}
-	a.fake.Objects["bundle"] = string(bundle)
-	pinned := &a.fake.Rec.Pinned
-	pinned.TalosVersion, pinned.Schematic = oldTalos, servers[0].Image.Schematic
-	pinned.InstallerImage = a.installer("", oldTalos)
+	a.kube, a.env = a.bench.Clients, []string{"TALOSCONFIG=" + a.ctl.talosconfig}
+	a.bench.UseBundle(a.bundle)
+	a.bench.Edit(func(r *cluster.Record) {
+		r.Pinned.TalosVersion, r.Pinned.Schematic = oldTalos, servers[0].Image.Schematic
+	})
+	a.bench.Edit(func(r *cluster.Record) { r.Pinned.InstallerImage = a.installer("", oldTalos) })
 	for _, s := range servers {
 		a.boot(s)
 	}
@@ -78,13 +81,13 @@ func (a *advised) boot(s guest.Server) {
 	if strings.Contains(s.Name, "-cp-") {
 		target.Group, target.Role = cluster.ControlPlaneGroup, cluster.RoleControlPlane
 	}
-	a.nodes, a.fake.Nodes[node.Address] = append(a.nodes, target), &fixture.Node{Name: s.Name, Address: node.Address}
+	a.nodes = append(a.nodes, target)
 }
 
 func (a *advised) address(i int) string { return a.nodes[i].Node.Address }
 
 func (a *advised) installer(suffix, version string) string {
-	return "factory.talos.dev/openstack-installer" + suffix + "/" + a.fake.Rec.Pinned.Schematic + ":" + version
+	return "factory.talos.dev/openstack-installer" + suffix + "/" + a.bench.Record().Pinned.Schematic + ":" + version
 }
 
 func (a *advised) person(sees func() string) advice.Person {
@@ -95,16 +98,14 @@ func (a *advised) person(sees func() string) advice.Person {
 
 // preflight returns the problems and warnings of the pre-flight, one a line.
 func (a *advised) preflight() (text string) {
-	v, last := a.fake.Activities().Versions, a.fake.Rec.Pinned
+	rec, checks := a.bench.Record(), *a.bench.Preflight
+	last := rec.Pinned
 	last.TalosVersion, last.InstallerImage = newTalos, a.installer("", newTalos)
-	checks := &preflight.Preflight{
-		Store: v.Store, Configs: v.Configs, Machines: a.machines, Kube: a.kube, Factory: v.Factory, Releases: v.Releases,
-		Inspect: fixture.Inspector{Cluster: a.fake}, Now: a.fake.Activities().Records.Now,
-	}
+	checks.Machines, checks.Factory, checks.Inspect = a.machines, anyInstaller{checks.Factory}, roomy{checks.Inspect}
 	a.must(fixture.Execute(a.t, nil, func(ctx context.Context) error {
 		out, err := checks.CheckUpgrade(ctx, preflight.CheckUpgradeInput{
-			Ref: fixture.Ref, Nodes: a.nodes, Last: wire.PinnedStage{Spec: a.fake.Rec.Spec, Pinned: last},
-			Stages: []upgradeplan.Stage{{Kind: upgradeplan.StageTalos, From: activities.VersionsOf(a.fake.Rec.Pinned), To: activities.VersionsOf(last)}},
+			Ref: fixture.Ref, Nodes: a.nodes, Last: wire.PinnedStage{Spec: rec.Spec, Pinned: last},
+			Stages: []upgradeplan.Stage{{Kind: upgradeplan.StageTalos, From: activities.VersionsOf(rec.Pinned), To: activities.VersionsOf(last)}},
 		})
 		for _, r := range append(out.Problems, out.Warnings...) {
 			text += fmt.Sprintln(r.Field, r.Reason)
@@ -113,3 +114,17 @@ func (a *advised) preflight() (text string) {
 	}))
 	return text
 }
+
+// anyInstaller is a factory that has the installers of the simulated nodes.
+type anyInstaller struct{ activities.Factory }
+
+func (anyInstaller) CheckInstaller(context.Context, string) error { return nil }
+
+// roomy finds free disks on nodes outside the world.
+type roomy struct{ activities.Inspector }
+
+func (roomy) Node(context.Context, secrets.Value, string) (live.Inspection, error) {
+	return live.Inspection{FreeBytes: 20 << 30, DiskBytes: 40 << 30}, nil
+}
+
+func (roomy) InstallerBytes(context.Context, string) (int64, error) { return 100 << 20, nil }

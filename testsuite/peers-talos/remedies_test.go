@@ -16,7 +16,6 @@ import (
 	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/advice"
@@ -24,6 +23,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
 	"github.com/ichor-project/ichor/testsuite/fixture"
+	"github.com/ichor-project/ichor/testsuite/lives/bench"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -95,19 +95,21 @@ func TestAdviceForAnIncompleteRestore(t *testing.T) {
 	l.Fleet.Node(lost.UUID).Destroy()
 	a.boot(found)
 	l.Fleet.Node(found.UUID).Inject(talosnode.Faults{RecoveryBreaksOff: true})
-	a.fake.Stored["etcd/before"], a.env = snapshot.String(), []string{"TALOSCONFIG=" + newTalosctl(t, p, found).talosconfig}
+	a.env = []string{"TALOSCONFIG=" + newTalosctl(t, p, found).talosconfig}
+	stored, err := a.bench.Kept.EnsureStream(t.Context(), fixture.Ref, "etcd/before", func(w io.Writer) error {
+		_, err := io.WriteString(w, snapshot.String())
+		return err
+	})
+	a.must(err)
 
-	u := a.fake.Activities()
 	restores := &backup.Restores{
-		Store: u.Records.Store, Files: unchangedFiles{}, Machines: a.machines, Etcd: u.Etcd, Now: time.Now,
+		Store: a.bench.Kept, Files: unchangedFiles{}, Machines: a.machines, Etcd: a.bench.Etcd, Now: time.Now,
 		Timing: wire.Timing{Poll: 100 * time.Millisecond, Bootstrap: stack.Patience},
 	}
-	var err error
 	person := a.person(func() string {
 		err = fixture.Execute(t, nil, func(ctx context.Context) error {
 			return restores.RestoreEtcd(ctx, backup.RestoreEtcdInput{
-				NodeWorkInput: fixture.WorkOn(a.nodes[1]), Replaces: "c1",
-				Snapshot: wire.SnapshotResult{Key: "etcd/before", SHA256: cluster.Digest([]byte(snapshot.String()))},
+				NodeWorkInput: activities.NodeWorkInput{Ref: fixture.Ref, Target: a.nodes[1]}, Replaces: bench.Plane(1).Node.MachineID, Snapshot: stored,
 			})
 		})
 		return fmt.Sprint(err)

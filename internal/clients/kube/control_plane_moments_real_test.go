@@ -22,6 +22,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
+	"github.com/ichor-project/ichor/testsuite/lives/bench"
 )
 
 // killer ends an attempt at one of its moments, of which each write has one before its effect and one after it.
@@ -53,13 +54,16 @@ func (k *killer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// realAPI gives activities the real client. The fixture answers what that lacks.
+// realAPI gives activities the real client. They call nothing that it lacks.
 type realAPI struct {
 	*kube.Client
-	fixtureAPI
+	lacking
 }
 
-type fixtureAPI struct{ fixture.Kube }
+type lacking struct {
+	activities.Kubernetes
+	activities.KubeAPI
+}
 
 func (a realAPI) Open(context.Context, cluster.Record, secrets.Value, string) (activities.KubeAPI, error) {
 	return a, nil
@@ -92,11 +96,10 @@ func isolatesAtEveryMoment(t *testing.T, kubeconfig secrets.Value, clientset kub
 		if err != nil {
 			return false, err
 		}
-		s, in := fixture.New(), manifestact.IsolatePodsInput{Ref: fixture.Ref}
-		s.Rec.Spec.ControlPlane.Namespaces, s.Rec.Spec.Network.PodMetadata = namespaces, ""
-		s.Registers = []cluster.Taint{{Key: cluster.ControlPlaneRole}}
-		a := s.Activities().Manifests
-		a.Kube.Kube, a.Timing.Poll = realAPI{c, fixtureAPI{fixture.Kube{Cluster: s}}}, 100*time.Millisecond
+		s, in := bench.Setup{}.New(t), manifestact.IsolatePodsInput{Ref: fixture.Ref}
+		s.Edit(func(r *cluster.Record) { r.Spec.ControlPlane.Namespaces, r.Spec.Network.PodMetadata = namespaces, "" })
+		a := s.Manifests
+		a.Kube.Kube, a.Timing.Poll = realAPI{Client: c}, 100*time.Millisecond
 		err = fixture.Execute(t, nil, func(ctx context.Context) error {
 			ctx, k.kill = context.WithTimeout(ctx, kubetest.Patience)
 			defer k.kill()

@@ -29,6 +29,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
+	"github.com/ichor-project/ichor/testsuite/lives/bench"
 )
 
 const (
@@ -43,7 +44,7 @@ const (
 // talosOf is a version of Talos with each minor version of etcd.
 var talosOf = map[int]string{older: "v1.13.5", newest: "v1.14.1"}
 
-func name(node int) string { return fixture.Plane(node + 1).Node.Name }
+func name(node int) string { return bench.Plane(node + 1).Node.Name }
 
 // planes are control planes with an etcd and a machine API, and the product's activities and client for them.
 type planes struct {
@@ -54,7 +55,9 @@ type planes struct {
 	minor int
 	apis  []*machineAPI
 	ref   cluster.Ref
-	world *fixture.Cluster
+	// cloud has the machines as the activities see them.
+	cloud []cloud.Machine
+	world *bench.Cluster
 	on    *etcdact.Etcd
 	// nodes are those that the activities are told of, and ids the members with which the first three began.
 	nodes []int
@@ -64,13 +67,18 @@ type planes struct {
 }
 
 func newPlanes(t *testing.T, keys pki, e etcd, minor int) *planes {
-	p := &planes{t: t, ctx: t.Context(), pki: keys, etcd: e, minor: minor, ref: fixture.Ref, world: fixture.New(), nodes: []int{0, 1, 2}}
+	p := &planes{t: t, ctx: t.Context(), pki: keys, etcd: e, minor: minor, ref: fixture.Ref, world: bench.Setup{}.New(t), nodes: []int{0, 1, 2}}
 	for i := range allNodes {
 		p.apis = append(p.apis, serve(t, keys, e, i))
 		p.minors[i].Store(int32(minor))
 	}
-	p.world.Objects["bundle"] = string(keys.bundle.Reveal())
-	p.on = p.world.Activities().Etcd
+	for _, i := range p.nodes {
+		n := bench.Plane(i + 1).Node
+		p.cloud = append(p.cloud, cloud.Machine{Ref: cloud.MachineRef{ID: n.MachineID}, Name: n.Name, State: cloud.MachineRunning, Public: n.Address})
+	}
+	p.world.UseBundle(keys.bundle)
+	p.world.ShowMachines(p.cloud...)
+	p.on = p.world.Etcd
 	p.on.Machines, p.on.Timing = machines{planes: p}, wire.Timing{Poll: poll}
 	p.healthy()
 	for _, i := range p.nodes {
@@ -94,7 +102,7 @@ func (p *planes) address(node int) string { return p.apis[node].address }
 
 func (p *planes) targets() (out []wire.UpgradeTarget) {
 	for _, i := range p.nodes {
-		t := fixture.Plane(i + 1)
+		t := bench.Plane(i + 1)
 		t.Node.Address, t.Node.Private = p.address(i), peerHost(i)
 		out = append(out, t)
 	}
@@ -288,7 +296,8 @@ func (p *planes) promotes(node int) {
 func (p *planes) lose(node int) {
 	p.apis[node].off.Store(true)
 	p.etcd.stop(node)
-	p.world.Machines[node].State = cloud.MachineStopped
+	p.cloud[node].State = cloud.MachineStopped
+	p.world.ShowMachines(p.cloud...)
 }
 
 func (p *planes) restarts(node, minor int) {
