@@ -46,9 +46,10 @@ func (o *operator) hook(step string, h rig.Hook) {
 	})
 }
 
-// once is hook for the next attempt only.
+// once is hook for the next attempt only, which has to come.
 func (o *operator) once(step string, h rig.Hook) {
 	var done atomic.Bool
+	o.T.Cleanup(func() { o.want(done.Load(), "%s has not come", step) })
 	o.hook(step, func(c rig.Call) (any, error) {
 		if done.Swap(true) {
 			return c.Run()

@@ -1,9 +1,13 @@
 package operations
 
 import (
+	"sync"
 	"testing"
 	"time"
 
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -13,27 +17,46 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// Each activity does its work twice, and no machine too many is created. The world watches the quorum and the endpoint.
-func TestControlPlanesChange(t *testing.T) {
-	on(t, 1, 0, func(o *operator) {
-		bootstrap := o.Record().BootstrapMachine
-		defer o.Temporal.LoseResults()()
-		for _, to := range []struct {
-			replicas int
-			flavor   string
-			creates  int
-		}{{3, larger, 3}, {5, larger, 2}, {1, "flex-4-2", 1}} {
-			o.mark()
-			o.hook("CommitLeg", edited(func(r *cluster.Record) {
-				o.want(r.Spec.ControlPlane.Replicas <= len(o.Machines(planes)), "a group that starts again would create control planes")
-			}))
-			o.spec.ControlPlane.Replicas, o.spec.ControlPlane.Flavor = to.replicas, to.flavor
-			o.applied("spec.controlPlane.")
-			o.wantPlanes(to.replicas)
-			o.equal(len(o.got(world.Created)), to.creates)
+// loseTasks lets the first attempt of each step time out before its work, as if its worker had been killed.
+func (o *operator) loseTasks() {
+	var lost sync.Map
+	o.On("", func(c rig.Call) (any, error) {
+		if _, again := lost.LoadOrStore(c.Name+inputOf(c), true); again || !isStep(c, c.Name) {
+			return c.Run()
 		}
-		o.equal(o.Record().BootstrapMachine, bootstrap)
+		return nil, activity.ErrResultPending
 	})
+}
+
+// A worker is lost in each step, and no machine too many is created. The world watches the quorum and the endpoint.
+func TestControlPlanesChange(t *testing.T) {
+	for name, lose := range map[string]func(*operator){
+		"before the work": (*operator).loseTasks,
+		"after the work":  func(o *operator) { o.Temporal.LoseResults() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			on(t, 1, 0, func(o *operator) {
+				bootstrap := o.Record().BootstrapMachine
+				lose(o)
+				for _, to := range []struct {
+					replicas int
+					flavor   string
+					creates  int
+				}{{3, larger, 3}, {5, larger, 2}, {1, "flex-4-2", 1}} {
+					o.mark()
+					o.hook("CommitLeg", edited(func(r *cluster.Record) {
+						o.want(r.Spec.ControlPlane.Replicas <= len(o.Machines(planes)), "a group that starts again would create control planes")
+					}))
+					o.spec.ControlPlane.Replicas, o.spec.ControlPlane.Flavor = to.replicas, to.flavor
+					o.applied("spec.controlPlane.")
+					o.wantPlanes(to.replicas)
+					o.equal(len(o.got(world.Created)), to.creates)
+				}
+				o.equal(o.Record().BootstrapMachine, bootstrap)
+				o.want(o.applied().Unchanged, "the same file changes something again")
+			})
+		})
+	}
 }
 
 // Control planes are added before nodes are upgraded, which then needs no consent to an outage.
@@ -86,7 +109,7 @@ func TestCancelLeavesNoTwoControlPlanes(t *testing.T) {
 	})
 }
 
-// The removal of a control plane that has left etcd is finished first.
+// The removal of a control plane that has left etcd is finished first, even if another one would go before it by now.
 func TestInterruptedRemovalOfAControlPlane(t *testing.T) {
 	on(t, 5, 0, func(o *operator) {
 		o.spec.ControlPlane.Replicas = 3
@@ -95,6 +118,11 @@ func TestInterruptedRemovalOfAControlPlane(t *testing.T) {
 		o.blocked("it stays")
 		o.cancelled()
 		o.heal()
+		o.hook("ObserveNodes", edited(func(out *talosact.ObserveNodesResult) {
+			for i, n := range out.Nodes {
+				out.Nodes[i].Leader = n.LeftEtcd // a leader goes last
+			}
+		}))
 		o.applied()
 		o.wantPlanes(3)
 		o.equal(o.got(world.Deleted), o.got(world.MemberRemoved))
@@ -157,8 +185,10 @@ func TestReplacementContinues(t *testing.T) {
 				o.wantReleased()
 			}
 		}
-		o.replace(o.plane)
-		o.ends("done: ")
+		for _, says := range []string{"done: ", "nothing was changed"} {
+			o.replace(o.plane)
+			o.ends(says)
+		}
 		o.wantPlanes(3)
 		o.equal(o.got(world.Deleted), []string{o.plane})
 		o.equal(len(o.got(world.Created)), 1)

@@ -195,3 +195,33 @@ func TestGroupIsReduced(t *testing.T) {
 		o.want(!o.met("group worker was reduced from 3 to 2 machines").Unchanged, "that is a change")
 	})
 }
+
+// A group that does not take the request for its size gets new ones, and in the end an operator is told.
+func TestReductionIsRequestedAgain(t *testing.T) {
+	on(t, 1, 3, func(o *operator) {
+		var in api.GroupInput
+		first := o.Temporal.History(o.Client.GetWorkflow(o.T.Context(), rig.Workers, "").GetRunID())[0]
+		o.Must(o.Options.DataConverter.FromPayloads(first.GetWorkflowExecutionStartedEventAttributes().GetInput(), &in))
+		bound := func(size int) {
+			in.Min, in.Max = size, size
+			o.Signal(rig.Workers, api.SignalConfigure, api.ConfigureRequest{Input: in})
+		}
+		reduce := func() {
+			o.apply(api.ApplyInput{Removals: api.Removals{Shrink: true}, Strategy: strategy{Approve: upgradeplan.ApproveStage}})
+			o.asked("reduce group worker")
+			bound(3)
+			o.approve("reduce group worker")
+		}
+		o.spec.NodeGroups[0].Max, o.spec.NodeGroups[0].Count = 2, nil
+		reduce()
+		o.blocked("the group keeps 3 machines, more than its max of 2")
+		o.cancelled()
+
+		reduce()
+		time.Sleep(time.Second)
+		o.equal(o.group(workers).Target, 3)
+		bound(2)
+		o.met("group worker was reduced from 3 to 2 machines")
+		o.equal(len(o.got(world.Deleted)), 1)
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/temporalact"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
@@ -79,6 +80,19 @@ func TestInstallersArePulledAhead(t *testing.T) {
 		o.ends("4 nodes were upgraded")
 		o.wantTimes(ahead, 0)
 	})
+}
+
+// Temporal limits the size of an input, so no step of a plan is told of more nodes than a batch has.
+func TestPlanReadsNodesInBatches(t *testing.T) {
+	const size = runbook.NodesPerCall + 1
+	on(t, 1, size, func(o *operator) {
+		o.start(api.TypeRollingUpgrade, api.UpgradeInput{Cluster: "demo", PlanOnly: true, UpgradeChange: wire.UpgradeChange{TalosVersion: newerTalos}})
+		o.ends("done: ")
+		o.equal(len(result[api.UpgradeResult](o).Plan.DrainedNodes()), 1+size)
+		for _, c := range o.Calls()[o.calls:] {
+			o.want(!isStep(c, c.Name+" "+strings.Join(o.nodes, " ")), "the input of %s grows with the cluster", c.Name)
+		}
+	}, func(s *cluster.Spec) { s.NodeGroups[0].Max = size })
 }
 
 func TestOldTalosPullsDuringItsUpgrade(t *testing.T) {

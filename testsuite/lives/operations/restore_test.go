@@ -22,17 +22,23 @@ func (o *operator) backUp() api.RestoreInput {
 	return api.RestoreInput{Cluster: "demo", Snapshot: wire.SnapshotResult{Key: out.Backup.Key, SHA256: out.Backup.SHA256}}
 }
 
-// After a failure in any step the same request continues with the machines that were created. The old ones are kept until the new ones
-// vote, and etcd is restored on one machine only.
+// A restore is refused while etcd has a quorum, and a replacement when it has none. After a failure in any step the same request continues
+// with the machines that were created. The old ones are kept until the new ones vote, and etcd is restored on one machine only.
 func TestRestoreContinues(t *testing.T) {
 	on(t, 3, 1, func(o *operator) {
 		in, old := o.backUp(), o.names(planes)
 		o.scale(2) // the snapshot lacks this node
 		late := o.Machines(workers)[1].Name
 		o.mark()
+		o.start(api.TypeRestoreCluster, in)
+		o.ends("Unsafe: ", "Etcd works")
 		o.World.SwitchOff(old[0])
 		o.World.SwitchOff(old[1])
 		time.Sleep(time.Minute)
+		o.replace(old[2])
+		o.ends("Unsafe: ", "ichor restore demo")
+		o.wantTimes("CordonNode", 0)
+		o.wantUntouched()
 
 		o.start(api.TypeRestoreCluster, api.RestoreInput{Cluster: "demo"})
 		o.ends("Invalid: ", "snapshot.key: is required")
@@ -62,6 +68,17 @@ func TestRestoreContinues(t *testing.T) {
 	})
 }
 
+// upgradeAPIServer leaves an upgrade of Kubernetes unfinished.
+func (o *operator) upgradeAPIServer() {
+	reached, release := o.hold("WaitComponent kube-apiserver")
+	o.spec.Kubernetes.Version = newerKubernetes
+	o.apply(api.ApplyInput{})
+	o.until("the API server is upgraded", reached)
+	o.cancel()
+	release()
+	o.ends("canceled: ")
+}
+
 // The snapshot is older than the spec, and than an unfinished upgrade. What cannot be applied is left to the next change.
 func TestRestoreAppliesTheSpec(t *testing.T) {
 	on(t, 1, 2, func(o *operator) {
@@ -75,13 +92,7 @@ func TestRestoreAppliesTheSpec(t *testing.T) {
 		withObjects(o.spec, "first")
 		o.applied()
 		time.Sleep(time.Hour) // a backup may be that much newer than its name
-		reached, release := o.hold("WaitComponent kube-apiserver")
-		o.spec.Kubernetes.Version = newerKubernetes
-		o.apply(api.ApplyInput{})
-		o.until("the API server is upgraded", reached)
-		o.cancel()
-		release()
-		o.ends("canceled: ")
+		o.upgradeAPIServer()
 
 		o.mark()
 		o.hook("ObserveNodes", edited(func(out *talosact.ObserveNodesResult) {

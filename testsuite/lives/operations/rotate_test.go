@@ -47,6 +47,9 @@ func TestRotationProvesEachPhase(t *testing.T) {
 		want := slices.Concat([]string{"StoreSnapshot"}, slices.Repeat(slices.Concat(phase(3), phase(2)), 3), []string{"FinishRotation", "TakeBackup"})
 		o.equal(o.steps("StoreSnapshot", "AdvanceRotation", "ApplyMachineConfig", "ProveRotation", "RestartClients", "FinishRotation", "TakeBackup"), want)
 		o.want(!strings.Contains(said, "talos-ca (") && len(result[api.RotateResult](o).Snapshots) == 2, "%s", o.result)
+		for _, in := range rig.Inputs[rotate.ProveRotationInput](o.Rig, "ProveRotation") { // an API server may crash after its start
+			o.want(in.Stable > 0 == (in.Target.Role == cluster.RoleControlPlane), "%s has to be stable for %s", in.Target.Node.Name, in.Stable)
+		}
 		o.wantOrder("PublishNotices secrets are being replaced", "PublishNotices talosconfig")
 	})
 }

@@ -36,12 +36,7 @@ func TestSkippedNodeCatchesUp(t *testing.T) {
 // An older release has upgraded the API server without a word in the record, which learns of it before anything changes.
 func TestAPIServerIsAheadOfTheRecord(t *testing.T) {
 	on(t, 1, 1, func(o *operator) {
-		reached, release := o.hold("WaitComponent kube-apiserver")
-		o.upgrade("", newerKubernetes, strategy{})
-		o.until("it is upgraded", reached)
-		o.cancel()
-		release()
-		o.ends("canceled: ")
+		o.upgradeAPIServer()
 		o.ChangeRecord(func(r *cluster.Record) { r.VersionsAhead = cluster.Components{} })
 
 		o.upgrade(newerTalos, newerKubernetes, strategy{Approve: upgradeplan.ApproveStage})
