@@ -112,8 +112,11 @@ func (s State) RemovalCandidates() (out []plan.RemovalCandidate) {
 }
 
 // maxResults limits how many results are kept. A request is repeated within seconds; 256 results cover hours of scaling and take at
-// most 50 KB. ShownResults is how many of them a group's status has.
-const maxResults, ShownResults = 256, 20
+// most 50 KB.
+const maxResults = 256
+
+// ShownResults is how many results a group's status has.
+const ShownResults = 20
 
 // IndexOf returns the index of the result of a request, or -1.
 func IndexOf(results []api.ScaleResult, id string) int {
