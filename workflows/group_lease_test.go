@@ -63,6 +63,24 @@ func TestLeaseExpires(t *testing.T) {
 	}
 }
 
+// A leased member that was never ready stays without its machine, and the group does not watch it in a busy loop.
+func TestLeasedMemberLosesItsMachineWhileItBoots(t *testing.T) {
+	withGroup(t, "min: 0, max: 5, count: 0", func(g *group) {
+		g.more("a", 1)
+		m := g.after(booting, "1 booting").Members[0]
+		g.Must(g.lease(m.ID, runningHolder, false))
+		g.World.Vanish(m.Name)
+		before := len(g.Calls("WatchGroup"))
+		g.after(2*soon, "1 booting")
+		if n := len(g.Calls("WatchGroup")) - before; n > 10 {
+			t.Errorf("%d watches in %s", n, 2*soon)
+		}
+		g.wantMade(1, 0)
+		g.Must(g.lease(m.ID, runningHolder, true))
+		g.after(2*soon, "1 ready")
+	})
+}
+
 // A lease that is renewed while the group searches for its holder stays.
 func TestRenewedLeaseLasts(t *testing.T) {
 	withGroup(t, "min: 0, max: 5, count: 1", func(g *group) {

@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"github.com/ichor-project/ichor/grpcprovider/provider"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -24,11 +26,39 @@ func TestCodesOfFailures(t *testing.T) {
 		{api.Failure{Kind: fault.Invalid, Reason: fault.ImageMissing, Message: "ami-1 was withdrawn"}, provider.Other, "image-missing"},
 		{api.Failure{Kind: fault.Invalid, Reason: fault.OtherReason, Message: "create server demo-images-a1b2c: no such flavor"}, provider.Other, "invalid"},
 		{api.Failure{Kind: fault.Invalid, Message: "no such flavor"}, provider.Other, "invalid"},
+		{api.Failure{Message: "of no kind"}, provider.Other, "internal"},
 	} {
 		if e := errorOf(api.GroupMember{Failure: &tc.failure}); e.Class != tc.class || e.Code != tc.code {
 			t.Errorf("%+v: class %v, code %s", tc.failure, e.Class, e.Code)
 		}
 	}
+}
+
+// After any signals, also without ids and beyond max, the target matches the instances. Each instance has an id, and each error a code.
+func TestSignalsLeaveAConsistentGroup(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		v := newGroupState(scaling.State{Facts: newWorld().add(worker, 1, rapid.IntRange(1, 6).Draw(t, "max"), 0).facts})
+		id := rapid.SampledFrom([]string{"a", "b", "c", ""})
+		for event := range rapid.Int64Range(1, 12).Draw(t, "signals") {
+			v.apply(signal{name: rapid.SampledFrom(predicted).Draw(t, "name"), event: event, req: api.ScaleRequest{
+				RequestID: id.Draw(t, "id"), Delta: rapid.IntRange(-2, 5).Draw(t, "delta"), Cancel: id.Draw(t, "cancel"),
+				Nodes: []string{api.PlaceholderInstance(demo, worker, id.Draw(t, "node"), 0)},
+			}})
+		}
+		g, _ := v.render(time.Time{})
+		counted := 0
+		for _, i := range g.Instances {
+			if i.State != provider.Deleting {
+				counted++
+			}
+			if i.ID == "" || i.Error != nil && i.Error.Code == "" {
+				t.Errorf("the autoscaler cannot be told of %+v", i)
+			}
+		}
+		if counted != g.Target || counted != v.Target() {
+			t.Errorf("target %d, %d instances, %d members", g.Target, counted, v.Target())
+		}
+	})
 }
 
 // The autoscaler deletes instances with an error at once, without draining them. If there is a machine,

@@ -163,6 +163,23 @@ func TestMachinesLeaveAZone(t *testing.T) {
 	})
 }
 
+// A node that joins with the former config while machines are replaced gets the new one from the same change.
+func TestNodeJoinsDuringAReplacement(t *testing.T) {
+	on(t, 1, 0, func(o *operator) {
+		o.spec.NodeGroups[0].Patches, o.spec.NodeGroups[1].Flavor = patches(sysctl), larger
+		o.Signal(rig.Workers, api.SignalIncreaseSize, api.ScaleRequest{Delta: 1})
+		time.Sleep(15 * time.Second) // it boots
+		late := o.names(workers)[0]
+		o.World.BreakKubelet(late)
+		o.once("ReplaceMember", before(func() {
+			o.equal(o.fate(late), "created")
+			o.World.MendKubelet(late)
+		}))
+		o.applied()
+		o.equal(o.fate(late), "created, applied")
+	}, withBatch)
+}
+
 // A group is reduced to its max only with a consent for it, in its turn, and while it is not paused. A budget that holds up a drain is told.
 func TestGroupIsReduced(t *testing.T) {
 	on(t, 1, 3, func(o *operator) {
