@@ -134,6 +134,44 @@ func TestDeleteWaitsForAGroupThatReportedEarly(t *testing.T) {
 	})
 }
 
+// The network is deleted beside the machines. While their deletion is blocked, its time does not run out.
+func TestDeleteOfTheNetworkOutlastsBlockedMachines(t *testing.T) {
+	for _, blocked := range []time.Duration{wire.DefaultTiming().Delete - 30*time.Second, time.Hour} {
+		rig.Test(t, func(r *rig.Rig) {
+			r.Create(smallCluster)
+			heal := failWrites(r, "DeleteMachine", fault.Unauthorized, "may not delete servers")
+			run := startDeletion(r)
+			r.Await("the network is being deleted", func() bool { return len(r.Calls("DeleteResources")) > 0 })
+			time.Sleep(time.Until(r.Calls("DeleteResources")[0].At.Add(blocked)))
+			if why := r.Progress().Blocked; !strings.Contains(why, "may not delete servers") {
+				t.Errorf("blocked: %q", why)
+			}
+			heal()
+			time.AfterFunc(time.Minute, failWrites(r, "DeleteResource", fault.Conflict, "the ports of the machines are not gone yet"))
+			r.Signal(rig.Planes, api.SignalResume, nil)
+			r.Signal(rig.Workers, api.SignalResume, nil)
+			if err := r.Wait(run, nil); err != nil {
+				t.Errorf("blocked for %s: %v", blocked, err)
+				return
+			}
+			wantNothingLeft(r)
+		})
+	}
+}
+
+// A network that something else keeps in use gets its time only once.
+func TestDeleteOfANetworkInUseFails(t *testing.T) {
+	rig.Test(t, func(r *rig.Rig) {
+		r.Create(smallCluster)
+		failWrites(r, "DeleteResource", fault.Conflict, "a port uses it")
+		begun := time.Now()
+		wantError(r, r.Wait(startDeletion(r), nil), fault.NotYet, "a port uses it")
+		if took := time.Since(begun); took > wire.DefaultTiming().Delete*3/2 {
+			t.Errorf("it failed after %s", took)
+		}
+	})
+}
+
 // If the remaining resources cannot be listed, the record and its secrets stay, after a deletion and after the rollback of a creation.
 func TestRecordStaysWhileResourcesCannotBeListed(t *testing.T) {
 	for _, rollback := range []bool{true, false} {

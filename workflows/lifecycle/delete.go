@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -107,8 +108,9 @@ type deletion struct {
 	// skipsFailedBackup is the consent to delete a cluster whose last backup fails.
 	skipsFailedBackup bool
 	// ended says that no group creates machines any more, and cleared that the cloud has accepted the
-	// deletion of all machines, or stuck why not.
+	// deletion of all machines, at clearedAt, or stuck why not.
 	ended, cleared bool
+	clearedAt      time.Time
 	stuck          error
 	made           controllerCleanup
 	// rollsBack says that the creation has failed. attached are the policies that could not be detached.
@@ -201,7 +203,7 @@ func (d *deletion) machines(ctx workflow.Context) error {
 	// Groups have deleted their machines. Others may exist without a group, or with one that does not run.
 	n, merr := requestMachines(ctx, d.Runbook)
 	d.result.Machines += n
-	d.cleared, d.stuck = merr == nil, merr
+	d.cleared, d.clearedAt, d.stuck = merr == nil, workflow.Now(ctx), merr
 	return cmp.Or(merr, err)
 }
 
@@ -209,18 +211,30 @@ func (d *deletion) resources(ctx workflow.Context) error {
 	if err := d.awaitBalancersGone(ctx); err != nil {
 		return err
 	}
+	begun := workflow.Now(ctx)
 	out, err := deleteResources(ctx, d.Runbook, true)
 	d.result.Resources += out.Deleted
-	if err != nil || out.Waiting == 0 {
+	switch {
+	case d.heldByMachines(begun, err) && runbook.Since(ctx, runbook.Release3):
+		d.SetDetail(ctx, stepResources, "waits for the machines to be deleted")
+	case err != nil || out.Waiting == 0:
 		return err
+	default:
+		d.SetDetail(ctx, stepResources, "%d resources wait for the machines to be deleted", out.Waiting)
 	}
-	d.SetDetail(ctx, stepResources, "%d resources wait for the machines to be deleted", out.Waiting)
 	if err := workflow.Await(ctx, func() bool { return d.cleared || d.stuck != nil }); err != nil || d.stuck != nil {
 		return cmp.Or(err, d.stuck)
 	}
 	out, err = deleteResources(ctx, d.Runbook, false)
 	d.result.Resources += out.Deleted
 	return err
+}
+
+// heldByMachines reports whether a call has used up its time, and machines were in its way for more than half of that. Some clouds delete a
+// network as soon as they have accepted the deletion of its machines, so the call does not leave it for later, and that deletion may be blocked.
+func (d *deletion) heldByMachines(begun time.Time, err error) bool {
+	kind := runbook.KindOf(err)
+	return (kind.Retryable() || kind == fault.Ambiguous) && (!d.cleared || d.clearedAt.Sub(begun) > d.Timing().Delete/2)
 }
 
 func (d *deletion) release(ctx workflow.Context) error {
