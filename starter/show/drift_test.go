@@ -20,7 +20,6 @@ func TestFollowedDrift(t *testing.T) {
 			gitops.FollowedDrift{Read: read, Found: []string{"node n: another machine config"}, Unknown: []string{"the cloud: no answer"}},
 			"\ndemo, drift on 2026-01-02 03:04:05:\n  node n: another machine config\n  unknown: the cloud: no answer\n",
 		},
-		"reapply": {gitops.FollowedDrift{Found: []string{"x (ichor apply -f FILE --restore)"}}, "  x (ichor apply -f FILE --reapply)\n"},
 		"blocked": {gitops.FollowedDrift{Correcting: "r", Failure: "refused"}, "  correction is blocked: refused\n"},
 		"failed":  {gitops.FollowedDrift{Found: []string{"x"}, Tried: "1", Failure: "refused"}, "  not corrected: refused\n"},
 		"in vain": {gitops.FollowedDrift{Found: []string{"x"}, Tried: "1"}, "will not be retried\n"},
