@@ -28,7 +28,7 @@ export RAPID_NOFAILFILE := true
 ## ---------------------------------------------------------------- without a whole system
 
 # The longest begin first, so that no core is idle at the end.
-LONGEST := $(call below,lives $(addprefix lives/,datastores recovery pools fleets upgrades changes)) ./workflows ./starter
+LONGEST := ./starter $(call below,lives $(addprefix lives/,upgrades changes pools datastores fleets recovery operations)) ./workflows
 
 .PHONY: test race test-slow plans
 test race: tags =

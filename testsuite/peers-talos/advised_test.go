@@ -22,7 +22,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
 	"github.com/ichor-project/ichor/testsuite/fixture"
-	"github.com/ichor-project/ichor/testsuite/lives/bench"
+	"github.com/ichor-project/ichor/testsuite/lives/activitytest"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -32,12 +32,12 @@ const (
 	newTalos = "v1.14.1"
 )
 
-// advised is a cluster about which Ichor's activities give advice. They reach the nodes by the real client; the rest is the bench's.
+// advised is a cluster about which Ichor's activities give advice. They reach the nodes by the real client; the rest is simulated.
 type advised struct {
 	t        *testing.T
 	cloud    *nodetest.Cloud
 	ctl      *talosctl
-	bench    *bench.Cluster
+	recorded *activitytest.Cluster
 	bundle   secrets.Value
 	machines activities.Machines
 	kube     *activities.KubeClients
@@ -50,14 +50,17 @@ type advised struct {
 func newAdvised(t *testing.T, l *nodetest.Cloud, p *nodetest.PKI, servers ...guest.Server) *advised {
 	t.Helper()
 	bundle, err := yaml.Marshal(p.Bundle)
-	a := &advised{t: t, cloud: l, ctl: newTalosctl(t, p, servers[0]), bench: bench.Setup{}.New(t), bundle: secrets.NewValue(bundle), machines: talos.Machines{}}
+	a := &advised{
+		t: t, cloud: l, ctl: newTalosctl(t, p, servers[0]), recorded: activitytest.Setup{}.New(t),
+		bundle: secrets.NewValue(bundle), machines: talos.Machines{},
+	}
 	a.must(err)
-	a.kube, a.env = a.bench.Clients, []string{"TALOSCONFIG=" + a.ctl.talosconfig}
-	a.bench.UseBundle(a.bundle)
-	a.bench.Edit(func(r *cluster.Record) {
+	a.kube, a.env = a.recorded.Clients, []string{"TALOSCONFIG=" + a.ctl.talosconfig}
+	a.recorded.UseBundle(a.bundle)
+	a.recorded.Edit(func(r *cluster.Record) {
 		r.Pinned.TalosVersion, r.Pinned.Schematic = oldTalos, servers[0].Image.Schematic
 	})
-	a.bench.Edit(func(r *cluster.Record) { r.Pinned.InstallerImage = a.installer("", oldTalos) })
+	a.recorded.Edit(func(r *cluster.Record) { r.Pinned.InstallerImage = a.installer("", oldTalos) })
 	for _, s := range servers {
 		a.boot(s)
 	}
@@ -87,7 +90,7 @@ func (a *advised) boot(s guest.Server) {
 func (a *advised) address(i int) string { return a.nodes[i].Node.Address }
 
 func (a *advised) installer(suffix, version string) string {
-	return "factory.talos.dev/openstack-installer" + suffix + "/" + a.bench.Record().Pinned.Schematic + ":" + version
+	return "factory.talos.dev/openstack-installer" + suffix + "/" + a.recorded.Record().Pinned.Schematic + ":" + version
 }
 
 func (a *advised) person(sees func() string) advice.Person {
@@ -98,7 +101,7 @@ func (a *advised) person(sees func() string) advice.Person {
 
 // preflight returns the problems and warnings of the pre-flight, one a line.
 func (a *advised) preflight() (text string) {
-	rec, checks := a.bench.Record(), *a.bench.Preflight
+	rec, checks := a.recorded.Record(), *a.recorded.Preflight
 	last := rec.Pinned
 	last.TalosVersion, last.InstallerImage = newTalos, a.installer("", newTalos)
 	checks.Machines, checks.Factory, checks.Inspect = a.machines, anyInstaller{checks.Factory}, roomy{checks.Inspect}

@@ -23,7 +23,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
 	"github.com/ichor-project/ichor/testsuite/fixture"
-	"github.com/ichor-project/ichor/testsuite/lives/bench"
+	"github.com/ichor-project/ichor/testsuite/lives/activitytest"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -96,20 +96,20 @@ func TestAdviceForAnIncompleteRestore(t *testing.T) {
 	a.boot(found)
 	l.Fleet.Node(found.UUID).Inject(talosnode.Faults{RecoveryBreaksOff: true})
 	a.env = []string{"TALOSCONFIG=" + newTalosctl(t, p, found).talosconfig}
-	stored, err := a.bench.Kept.EnsureStream(t.Context(), fixture.Ref, "etcd/before", func(w io.Writer) error {
+	stored, err := a.recorded.Kept.EnsureStream(t.Context(), fixture.Ref, "etcd/before", func(w io.Writer) error {
 		_, err := io.WriteString(w, snapshot.String())
 		return err
 	})
 	a.must(err)
 
 	restores := &backup.Restores{
-		Store: a.bench.Kept, Files: unchangedFiles{}, Machines: a.machines, Etcd: a.bench.Etcd, Now: time.Now,
+		Store: a.recorded.Kept, Files: unchangedFiles{}, Machines: a.machines, Etcd: a.recorded.Etcd, Now: time.Now,
 		Timing: wire.Timing{Poll: 100 * time.Millisecond, Bootstrap: stack.Patience},
 	}
 	person := a.person(func() string {
 		err = fixture.Execute(t, nil, func(ctx context.Context) error {
 			return restores.RestoreEtcd(ctx, backup.RestoreEtcdInput{
-				NodeWorkInput: activities.NodeWorkInput{Ref: fixture.Ref, Target: a.nodes[1]}, Replaces: bench.Plane(1).Node.MachineID, Snapshot: stored,
+				NodeWorkInput: activities.NodeWorkInput{Ref: fixture.Ref, Target: a.nodes[1]}, Replaces: activitytest.Plane(1).Node.MachineID, Snapshot: stored,
 			})
 		})
 		return fmt.Sprint(err)

@@ -22,7 +22,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 	"github.com/ichor-project/ichor/testsuite/fixture/kubetest"
-	"github.com/ichor-project/ichor/testsuite/lives/bench"
+	"github.com/ichor-project/ichor/testsuite/lives/activitytest"
 )
 
 // killer ends an attempt at one of its moments, of which each write has one before its effect and one after it.
@@ -96,7 +96,7 @@ func isolatesAtEveryMoment(t *testing.T, kubeconfig secrets.Value, clientset kub
 		if err != nil {
 			return false, err
 		}
-		s, in := bench.Setup{}.New(t), manifestact.IsolatePodsInput{Ref: fixture.Ref}
+		s, in := activitytest.Setup{}.New(t), manifestact.IsolatePodsInput{Ref: fixture.Ref}
 		s.Edit(func(r *cluster.Record) { r.Spec.ControlPlane.Namespaces, r.Spec.Network.PodMetadata = namespaces, "" })
 		a := s.Manifests
 		a.Kube.Kube, a.Timing.Poll = realAPI{Client: c}, 100*time.Millisecond

@@ -151,7 +151,7 @@ var notInApply = map[string]string{
 	"FindBackup":         "for recoveries, see TestRecover of testsuite/e2e",
 	"ReopenRecord":       "for recoveries, see TestRecover of testsuite/e2e",
 	"DeleteLostNodes":    "for recoveries, see TestRecover of testsuite/e2e",
-	"ExpireBackups":      "for backups of deleted clusters, see TestExpireBackups of testsuite/lives/bench",
+	"ExpireBackups":      "for backups of deleted clusters, see TestExpireBackups of testsuite/lives/activitytest",
 }
 
 // upgrades are the activities on existing clusters that must fire in TestKillMatrixApply.

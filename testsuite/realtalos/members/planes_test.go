@@ -29,7 +29,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
-	"github.com/ichor-project/ichor/testsuite/lives/bench"
+	"github.com/ichor-project/ichor/testsuite/lives/activitytest"
 )
 
 const (
@@ -44,7 +44,7 @@ const (
 // talosOf is a version of Talos with each minor version of etcd.
 var talosOf = map[int]string{older: "v1.13.5", newest: "v1.14.1"}
 
-func name(node int) string { return bench.Plane(node + 1).Node.Name }
+func name(node int) string { return activitytest.Plane(node + 1).Node.Name }
 
 // planes are control planes with an etcd and a machine API, and the product's activities and client for them.
 type planes struct {
@@ -57,7 +57,7 @@ type planes struct {
 	ref   cluster.Ref
 	// cloud has the machines as the activities see them.
 	cloud []cloud.Machine
-	world *bench.Cluster
+	world *activitytest.Cluster
 	on    *etcdact.Etcd
 	// nodes are those that the activities are told of, and ids the members with which the first three began.
 	nodes []int
@@ -67,13 +67,13 @@ type planes struct {
 }
 
 func newPlanes(t *testing.T, keys pki, e etcd, minor int) *planes {
-	p := &planes{t: t, ctx: t.Context(), pki: keys, etcd: e, minor: minor, ref: fixture.Ref, world: bench.Setup{}.New(t), nodes: []int{0, 1, 2}}
+	p := &planes{t: t, ctx: t.Context(), pki: keys, etcd: e, minor: minor, ref: fixture.Ref, world: activitytest.Setup{}.New(t), nodes: []int{0, 1, 2}}
 	for i := range allNodes {
 		p.apis = append(p.apis, serve(t, keys, e, i))
 		p.minors[i].Store(int32(minor))
 	}
 	for _, i := range p.nodes {
-		n := bench.Plane(i + 1).Node
+		n := activitytest.Plane(i + 1).Node
 		p.cloud = append(p.cloud, cloud.Machine{Ref: cloud.MachineRef{ID: n.MachineID}, Name: n.Name, State: cloud.MachineRunning, Public: n.Address})
 	}
 	p.world.UseBundle(keys.bundle)
@@ -102,7 +102,7 @@ func (p *planes) address(node int) string { return p.apis[node].address }
 
 func (p *planes) targets() (out []wire.UpgradeTarget) {
 	for _, i := range p.nodes {
-		t := bench.Plane(i + 1)
+		t := activitytest.Plane(i + 1)
 		t.Node.Address, t.Node.Private = p.address(i), peerHost(i)
 		out = append(out, t)
 	}
