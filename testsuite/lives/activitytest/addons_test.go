@@ -88,7 +88,7 @@ func (c *scene) addons(pairs ...string) *helmCalls {
 }
 
 func (c *scene) hasRelease(name string) bool {
-	return c.World.Objects(ref.Name)[live.ReleaseChange(name, name, "").String()] != nil
+	return c.Objects(ref.Name)[live.ReleaseChange(name, name, "").String()] != nil
 }
 
 func (c *scene) install(in addons.InstallAddonsInput) addons.InstallAddonsResult {

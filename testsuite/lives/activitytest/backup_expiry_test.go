@@ -132,7 +132,7 @@ func TestPruneFormerStoresAtEveryMoment(t *testing.T) {
 func TestPruneBackupsKeepsTheTestedOne(t *testing.T) {
 	recorded.test(t, func(c *scene) {
 		started := 0
-		c.Backups.Files = starting{c.World.Files(), func() error { started++; return nil }}
+		c.Backups.Files = starting{c.Files(), func() error { started++; return nil }}
 		for range 15 * 4 {
 			key := c.putBackup("", "scheduled-"+time.Now().UTC().Format(wire.SnapshotTime), sound, nil)
 			act(c, c.CheckBackup, backup.CheckBackupInput{Ref: ref, Key: key})
@@ -260,7 +260,7 @@ func TestOverdue(t *testing.T) {
 			c.putBackup("", scheduled(24*31-tc.last), sound, &cluster.BackupProof{At: ago(tc.last)})
 			tc.set(c)
 			s := &schedule{now: tc.schedule, err: tc.err}
-			s.now.Every, c.Backups.Schedules = cmp.Or(s.now.Every, time.Hour), s
+			s.now.Every, c.Schedules = cmp.Or(s.now.Every, time.Hour), s
 			equal(c, tc.want, act(c, func(ctx context.Context, known *cluster.StoppedBackups) (*cluster.StoppedBackups, error) {
 				return backup.Overdue(ctx, c.Backups, ref, known), nil
 			}, tc.known))

@@ -168,7 +168,7 @@ func TestCheckBackup(t *testing.T) {
 	} {
 		recorded.run(t, name, func(c *scene) {
 			key := c.putBackup("", requested, tc.body, nil)
-			c.Backups.Files = starting{c.World.Files(), func() error {
+			c.Backups.Files = starting{c.Files(), func() error {
 				c.want(c.proofOf("", key).Keys > 0, "a worker that is killed now leaves it unproven")
 				return tc.start
 			}}

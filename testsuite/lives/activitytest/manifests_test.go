@@ -142,7 +142,7 @@ func TestWaitRollout(t *testing.T) {
 
 // objects returns those that Kubernetes has in the namespace default, or without one.
 func (c *scene) objects() []string {
-	return slices.DeleteFunc(plan.SortedKeys(c.World.Objects(ref.Name)), func(o string) bool { return strings.Contains(o, "kube-system/") })
+	return slices.DeleteFunc(plan.SortedKeys(c.Objects(ref.Name)), func(o string) bool { return strings.Contains(o, "kube-system/") })
 }
 
 func (c *scene) applyObjects(manifests ...string) {
@@ -234,7 +234,7 @@ func TestSetKubeSecrets(t *testing.T) {
 		record(func(r *cluster.Record) { r.Spec.Secrets = from("env:NEW") }),
 		func(ctx context.Context, c *scene) error { return with(ctx, c.SetKubeSecrets, in) },
 		func(c *scene) {
-			got, value := c.World.Objects(ref.Name)["Secret default/cloud"], base64.StdEncoding.EncodeToString([]byte("value-of-env:NEW"))
+			got, value := c.Objects(ref.Name)["Secret default/cloud"], base64.StdEncoding.EncodeToString([]byte("value-of-env:NEW"))
 			equal(c, []string{"", value, value}, []string{got["data.same"], got["data.renewed"], got["data.more"]})
 		},
 	})

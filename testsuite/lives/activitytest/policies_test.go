@@ -61,7 +61,7 @@ func policies(noted []cluster.RolePolicy, has bool) change {
 	return func(c *scene) {
 		c.T.Helper()
 		equal(c, noted, c.Record().Policies)
-		equal(c, has, slices.Contains(c.World.Roles()[world.SharedRole], ebsPolicy))
+		equal(c, has, slices.Contains(c.Roles()[world.SharedRole], ebsPolicy))
 	}
 }
 
@@ -211,7 +211,7 @@ func TestForgetClusterDetachesPolicies(t *testing.T) {
 			both(removedEBS, inPhase(cluster.PhaseDeleting), tc.set)(c)
 			out := act(c, c.ForgetCluster, activities.ForgetClusterInput{Ref: ref}, tc.want)
 			c.want((c.Record().Phase == cluster.PhaseDeleted) == tc.want.succeeds() && (len(out.Kept) == 1) == (tc.stays && tc.want.succeeds()), out)
-			equal(c, tc.stays, len(c.World.Roles()) > 0)
+			equal(c, tc.stays, len(c.Roles()) > 0)
 		})
 	}
 }
@@ -223,6 +223,6 @@ func TestLastTryToDetachPolicies(t *testing.T) {
 		c.attempts(20, func(ctx context.Context) error {
 			return with(ctx, c.ForgetCluster, activities.ForgetClusterInput{Ref: ref})
 		})
-		c.want(c.Record().Phase == cluster.PhaseDeleted && len(c.World.Roles()) == 1, c.Record().Phase)
+		c.want(c.Record().Phase == cluster.PhaseDeleted && len(c.Roles()) == 1, c.Record().Phase)
 	})
 }

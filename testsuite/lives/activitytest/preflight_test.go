@@ -168,7 +168,7 @@ func certified(t wire.UpgradeTarget, cert live.Certificate) func(*scene, *upgrad
 	}
 }
 
-func expiring(c *scene, u *upgrade) {
+func expiring(_ *scene, u *upgrade) {
 	u.authorities = func(all []live.Certificate) error {
 		for i, a := range all {
 			all[i].NotAfter = cmp.Or(map[string]time.Time{"etcd CA": hour(24 * 40), "Talos CA": hour(0)}[a.Name], a.NotAfter)

@@ -52,7 +52,7 @@ func (c *Cluster) bundle() secrets.Value {
 // configOf renders the config that the record has for a node.
 func (c *Cluster) configOf(t wire.UpgradeTarget) secrets.Value {
 	c.T.Helper()
-	r, _, err := activities.OpenRenderer(c.T.Context(), c.Kept, c.World.Configs(), fixture.Ref, nil)
+	r, _, err := activities.OpenRenderer(c.T.Context(), c.Kept, c.Configs(), fixture.Ref, nil)
 	c.must(err)
 	config, _, err := r.Config(c.T.Context(), t.Role, t.Group, t.Node.Name, cluster.Components{})
 	c.must(err)

@@ -163,13 +163,13 @@ func on(t wire.UpgradeTarget) activities.NodeWorkInput {
 
 // machine returns the state of one in the world.
 func (c *scene) machine(t wire.UpgradeTarget) world.Machine {
-	all := c.World.Machines()
+	all := c.Machines()
 	return all[slices.IndexFunc(all, func(m world.Machine) bool { return m.Name == t.Node.Name })]
 }
 
 // where returns the names of the machines that have a property.
 func (c *scene) where(is func(world.Machine) bool) (out []string) {
-	for _, m := range c.World.Machines() {
+	for _, m := range c.Machines() {
 		if is(m) {
 			out = append(out, m.Name)
 		}

@@ -196,7 +196,7 @@ func (c *scene) workflows() *workflows {
 		activities.GroupMember{ID: "x", Name: "demo-worker-x", Phase: "booting"},
 		activities.GroupMember{ID: "y", Name: "demo-worker-y", Phase: "ready", Surge: true})
 	c.Edit(func(r *cluster.Record) { r.GroupWorkflows = groupIDs("cp", "worker") })
-	c.Watch.States, c.Watch.Replacements, c.Watch.Runs = f, f, f
+	c.States, c.Watch.Replacements, c.Watch.Runs = f, f, f
 	c.OnlyWaits = func(context.Context, string) (bool, bool, []string) { return f.waits, f.waits, nil }
 	return f
 }
@@ -312,7 +312,7 @@ func TestFindDeparted(t *testing.T) {
 	} {
 		recorded.run(t, name, func(c *scene) {
 			tc.set(c)
-			c.Watch.States = &workflows{groups: map[string]*activities.GroupState{"worker": tc.group}}
+			c.States = &workflows{groups: map[string]*activities.GroupState{"worker": tc.group}}
 			equal(c, tc.result, act(c, c.FindDeparted, watch.FindDepartedInput{Ref: ref, Nodes: workers[:1]}, tc.want))
 		})
 	}
