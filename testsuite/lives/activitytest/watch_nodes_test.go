@@ -196,7 +196,7 @@ func (c *scene) workflows() *workflows {
 		activities.GroupMember{ID: "x", Name: "demo-worker-x", Phase: "booting"},
 		activities.GroupMember{ID: "y", Name: "demo-worker-y", Phase: "ready", Surge: true})
 	c.Edit(func(r *cluster.Record) { r.GroupWorkflows = groupIDs("cp", "worker") })
-	c.States, c.Watch.Replacements, c.Watch.Runs = f, f, f
+	c.States, c.Replacements, c.Runs = f, f, f
 	c.OnlyWaits = func(context.Context, string) (bool, bool, []string) { return f.waits, f.waits, nil }
 	return f
 }
