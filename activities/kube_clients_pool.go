@@ -85,6 +85,9 @@ func (k *KubeClients) drainReturned(ctx context.Context, m cloud.Machine) (waits
 		}
 	}
 	left, err := api.DrainRound(ctx, live.Drain{Node: nodeIDOf(m), ID: m.Ref.ID + "/returned", Final: true, Options: settings.Options()})
+	if err == nil && left.Waits != "" {
+		return "is being drained: waits until " + left.Waits, nil
+	}
 	if err != nil || len(left.Pods) == 0 {
 		return "", err
 	}

@@ -116,8 +116,12 @@ func (k *Kube) drain(
 				activity.GetLogger(ctx).Debug("the replacement was not held", "node", extras.replacement, "error", err)
 			}
 		}
-		if left.Queued {
+		if left.Queued || left.Waits != "" {
 			attempt.Progressed(ctx)
+		}
+		if left.Waits != "" {
+			attached = nil
+			return false, "waits until " + left.Waits, nil
 		}
 		if attached = left.Volumes; len(attached) == 0 {
 			emptied.Broken()

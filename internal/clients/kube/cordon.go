@@ -66,19 +66,18 @@ func (o *NodeObjects) cordon(ctx context.Context, id live.NodeID, value func(*co
 	return string(n.UID), APIError(op, err)
 }
 
-// UncordonNode undoes CordonForRemoval, and nothing else: a node that was cordoned before stays so. Safe to repeat. Error: NotFound.
+// UncordonNode undoes CordonForRemoval and the marks of a drain, and nothing else:
+// a node that was cordoned before stays so. Safe to repeat. Error: NotFound.
 func (o *NodeObjects) UncordonNode(ctx context.Context, name string) error {
 	return o.changeNode(ctx, "uncordon node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
 		if removalOf(n) == "" {
 			return nil, nil
 		}
-		change := &nodeChange{
-			taints: new(slices.DeleteFunc(slices.Clone(n.Spec.Taints), isDeleting)), annotations: map[string]any{AnnotationDrain: nil},
-		}
+		change := &nodeChange{taints: new(slices.DeleteFunc(slices.Clone(n.Spec.Taints), isDeleting))}
 		if removalOf(n) == removal {
 			change.unschedulable = new(false)
 		}
-		return change, nil
+		return change.afterDrain(n), nil
 	})
 }
 
@@ -90,7 +89,7 @@ func (o *NodeObjects) KeepNode(ctx context.Context, name string) error {
 		if len(taints) == len(n.Spec.Taints) {
 			return nil, nil
 		}
-		return &nodeChange{taints: &taints, unschedulable: new(false), annotations: map[string]any{AnnotationDrain: nil}}, nil
+		return (&nodeChange{taints: &taints, unschedulable: new(false)}).afterDrain(n), nil
 	})
 }
 

@@ -37,7 +37,7 @@ const evictionsAtOnce = 8
 
 // DrainRound requests the eviction of each pod that `kubectl drain --ignore-daemonsets` selects, once, and returns
 // what is left, with the reason. It does not wait: call it until nothing is left. The successors of
-// evicted pods stay if they pass the cordon.
+// evicted pods stay if they pass the cordon. The first rounds take the node out of load balancers instead, if it is in any.
 //
 // Two things depend on whether the machine is deleted next. If it is, a pod that the options protect is left and the
 // others are evicted, and the pods of a kubelet that does not work count as ended some time after their grace period.
@@ -54,6 +54,11 @@ func (dr *Drainer) DrainRound(ctx context.Context, d live.Drain) (live.DrainStat
 	chosen, protected, err := dr.selectPods(ctx, d, running)
 	if err != nil {
 		return out, err
+	}
+	if len(d.Options.Taints) == 0 { // a node that only gets taints runs on
+		if out.Waits, err = dr.leaveBalancers(ctx, n); err != nil || out.Waits != "" {
+			return out, err
+		}
 	}
 	left, evicted, err := dr.evictAll(ctx, append(chosen, ending...), d.Options)
 	if err = cmp.Or(err, dr.noteEvicted(ctx, d.ID, n, evicted, all)); err != nil {

@@ -85,7 +85,7 @@ func (o *NodeObjects) HoldNode(ctx context.Context, name, holder string, cordon 
 	})
 }
 
-// ReleaseNode reverts the changes of HoldNode by the same holder. A node that was cordoned before, or that is
+// ReleaseNode reverts the changes of HoldNode by the same holder, and those of a drain. A node that was cordoned before, or that is
 // being deleted, stays cordoned, and settings that others changed meanwhile stay as they are. It succeeds when
 // the node does not exist or is not held by this holder. Error: Invalid when the annotation cannot be read.
 func (o *NodeObjects) ReleaseNode(ctx context.Context, name, holder string) error {
@@ -96,8 +96,8 @@ func (o *NodeObjects) ReleaseNode(ctx context.Context, name, holder string) erro
 			return nil, err
 		}
 		change := &nodeChange{annotations: map[string]any{AnnotationHeld: nil}}
-		if _, drained := n.Annotations[AnnotationDrain]; drained {
-			change.annotations[AnnotationDrain] = nil
+		if !isBeingDeleted(n) {
+			change.afterDrain(n)
 		}
 		if n.Annotations[AnnotationNoScaleDown] == noScaleDown {
 			change.annotations[AnnotationNoScaleDown] = held.ScaleDown
@@ -132,10 +132,10 @@ func heldBy(op string, n *corev1.Node) (*hold, error) {
 	return &out, nil
 }
 
-// nodeChange is what to set on a node; a nil value removes an annotation.
+// nodeChange is what to set on a node; a nil value removes an annotation or a label.
 type nodeChange struct {
 	annotations   map[string]any
-	labels        map[string]string
+	labels        map[string]any
 	unschedulable *bool
 	taints        *[]corev1.Taint // all of them
 }

@@ -52,7 +52,7 @@ func taintOf(t corev1.Taint) cluster.Taint {
 // repeat. Error: NotFound.
 func (o *NodeObjects) SetLabels(ctx context.Context, name string, labels []cluster.Tag) error {
 	return o.changeNode(ctx, "set the labels of node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
-		change := &nodeChange{labels: map[string]string{}}
+		change := &nodeChange{labels: map[string]any{}}
 		for _, l := range labels {
 			if have, ok := n.Labels[l.Key]; !ok || have != l.Value {
 				change.labels[l.Key] = l.Value

@@ -58,7 +58,11 @@ func TestDrains(t *testing.T) {
 			set(world.BudgetBlocks),
 			notYet("drain node demo-worker-a", "web blocks 1 pod: default/web-", "-n default edit pdb web"), 0,
 		},
-		"many are left":         {many, notYet("7 pods left: a/p", "and 2 more"), 0},
+		"many are left": {many, notYet("7 pods left: a/p", "and 2 more"), 0},
+		"load balancers have it": {
+			rounds(func(live.Drain) (live.DrainState, error) { return live.DrainState{Waits: "load balancers stop"}, nil }),
+			notYet("waits until load balancers stop"), 0,
+		},
 		"the options forbid it": {set(world.PodsHaveEmptyDirs), invalid("default/web-"), 0},
 		"the node is gone":      {fails("DrainRound", fault.NotFound), ok, 0},
 		"the API is away":       {kubeAway, unavailable(), 0},

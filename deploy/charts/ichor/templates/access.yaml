@@ -35,6 +35,16 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
+  # The load balancers that a node leaves before its drain.
+  - apiGroups: [""]
+    resources: [services]
+    verbs: [list]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list]
+  - apiGroups: [networking.k8s.io]
+    resources: [ingresses]
+    verbs: [list]
   # The volumes that a drain waits for, and those that stay.
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments]

@@ -18,6 +18,8 @@ type Drain struct {
 
 // DrainState is what a drain still waits for.
 type DrainState struct {
+	// Waits says what has to happen before pods are evicted. The other fields are empty then.
+	Waits string
 	// Pods are sorted by namespace and name.
 	Pods []RemainingPod
 	// Terminating says that pods are left, and that none can hold up the drain: all are evicted, and their kubelet ends them soon.
