@@ -103,6 +103,8 @@ type GroupMember struct {
 	// Instance is the id that the autoscaler sees until the provider ID is known. Requests may use
 	// it afterwards, too.
 	Instance string `json:"instance,omitempty"`
+	// Zone is that of its machine, or the one in which that is being created; empty before.
+	Zone string `json:"zone,omitempty"`
 	// Aliases are further ids of this member: provider IDs of machines that it replaces.
 	Aliases []string `json:"aliases,omitempty"`
 	// Failure says why there is no machine. The member counts towards the target until it is removed.
@@ -173,6 +175,8 @@ type GroupFacts struct {
 	Flavor  string        `json:"flavor"`
 	Min     int           `json:"min"`
 	Max     int           `json:"max"`
+	// Zones are those over which the group is spread, if they are several.
+	Zones []string `json:"zones,omitempty"`
 	// Template is nil until the flavor is known.
 	Template *cluster.NodeTemplate `json:"template,omitempty"`
 	// Autoscaling is nil if the autoscaler uses its own defaults.

@@ -159,6 +159,16 @@ type GroupState struct {
 	BackupNoticeSent bool     `json:"toldOfBackups,omitempty"`
 	// Inbox has requests that wait until the group knows its machines.
 	Inbox []QueuedRequest `json:"inbox,omitempty"`
+	// FailedStarts are the last new machines that did not become ready, oldest first.
+	FailedStarts []FailedStart `json:"failedStarts,omitempty"`
+	// ZonesGuessed says that the zones of members follow from their slots, and that the cloud has not confirmed them.
+	ZonesGuessed bool `json:"zonesGuessed,omitempty"`
+}
+
+// FailedStart says where and when the group gave up on a new machine.
+type FailedStart struct {
+	Zone string    `json:"zone"`
+	At   time.Time `json:"at"`
 }
 
 // QueuedRequest is a request that is not applied yet.
@@ -230,7 +240,12 @@ type Member struct {
 	Replacement string `json:"replacement,omitempty"`
 	// Successor is set if the cloud has not started the machine. It is the id of the member that takes its place.
 	Successor string `json:"successor,omitempty"`
-	// Alternative is the index of the combination of flavor and zone in use; 0 is the group's own.
+	// Flavor is that of an alternative; empty for the group's own. Near is the zone of its predecessor.
+	Flavor string `json:"flavor,omitempty"`
+	Near   string `json:"near,omitempty"`
+	// SoldOut are the places that had no capacity for its machine.
+	SoldOut []plan.Place `json:"soldOut,omitempty"`
+	// Alternative counts them in runs that began before runbook.Release3, where the place follows from it and the slot.
 	Alternative int `json:"choice,omitempty"`
 	// Attempt counts the creates whose machine was deleted again, according to the cloud.
 	Attempt int `json:"attempt,omitempty"`

@@ -42,6 +42,7 @@ func (c *comparison) compareWithCloud(now time.Time) {
 	c.state.Inspected, c.state.LastCompared, c.comparing = now, now, true
 	workflow.GoNamed(c.tasks.untilNewRun, "inspect", func(ctx workflow.Context) {
 		defer func() { c.comparing, c.dirty = false, true }()
+		c.confirmZones(ctx)
 		known := c.memberFacts(func(m *api.Member) wire.MemberFact {
 			return wire.MemberFact{ID: m.ID, CloudID: m.CloudID, Name: m.Name, NodeReady: true, Public: m.Address, Private: m.Private}
 		}, api.MemberReady)

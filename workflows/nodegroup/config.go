@@ -42,6 +42,7 @@ func (c *configuration) configure(ctx workflow.Context, req api.ConfigureRequest
 			c.rememberSettings(was)
 		}
 		c.template.invalidateTemplate()
+		c.state.FailedStarts = nil // their cause may have been the machine config
 		if !changed {
 			return "the configuration is the same already", nil
 		}
@@ -98,7 +99,7 @@ func (c *configuration) applyConfig(in api.GroupInput) bool {
 	c.in = in
 	c.state.Template = nil // fetchTemplate fetches it again
 	for _, m := range c.state.Members {
-		m.Alternative = min(m.Alternative, c.countPlacementOptions()-1)
+		m.Alternative, m.SoldOut = min(m.Alternative, c.lastAlternative()), nil
 	}
 	return true
 }

@@ -50,7 +50,7 @@ func (c *controlPlanes) join(ctx workflow.Context, in temporalact.JoinInput) (te
 	switch {
 	case known == nil:
 		known = c.addMember(now, api.GroupMember{For: in.Key, Accepted: now})
-		known.Slot = c.slotIn(known, in.Zone)
+		known.Slot, known.Zone, known.Near = c.slotIn(known, in.Zone), in.Zone, in.Zone
 		c.changed()
 	case known.Phase == api.MemberFailed:
 		c.limits.retry(now, known)

@@ -1,6 +1,7 @@
 package nodegroup
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -54,8 +55,8 @@ func (c *creator) createMember(ctx workflow.Context, id string) error {
 			if err := workflow.Await(ctx, func() bool { return m.Leaving() || !c.pool.givesBack() }); err != nil || m.Leaving() {
 				return err
 			}
-		case runbook.KindOf(err) == fault.Capacity && m.Alternative < c.countPlacementOptions()-1 && m.Phase == api.MemberCreating:
-			m.Alternative, m.CreateFailed = m.Alternative+1, true
+		case runbook.KindOf(err) == fault.Capacity && m.Phase == api.MemberCreating && c.placeElsewhere(m):
+			m.CreateFailed = true
 			c.setPhase(workflow.Now(ctx), id, m.Phase, c.trying(m, runbook.MessageOf(err)))
 		default:
 			return err
@@ -70,6 +71,7 @@ func (c *creator) createMachine(ctx workflow.Context, id string) (*cloud.Machine
 	d := &runbook.Caller{CloudContext: c.CloudContext} // createMember handles refused credentials
 	placement := ""
 	m := c.member(id)
+	c.place(m) // the group's zones may have changed since the last attempt
 	// Placement groups exist in the group's own zones only, not in those of alternatives.
 	_, zone := c.flavorAndZone(m)
 	if limit := c.CloudContext.Capabilities.SpreadLimit; c.in.Spread && limit > 0 && (zone == c.in.Zone || slices.Contains(c.in.Zones, zone)) {
@@ -116,7 +118,7 @@ func (c *creator) createMachine(ctx workflow.Context, id string) (*cloud.Machine
 // members.
 func (c *creator) handleCreated(now time.Time, id string, machine cloud.Machine) {
 	m := c.member(id)
-	m.CloudID, m.CloudState = machine.Ref.Cloud, machine.State
+	m.CloudID, m.CloudState, m.Zone = machine.Ref.Cloud, machine.State, cmp.Or(machine.Zone, m.Zone)
 	c.pool.takeName(m, machine)
 	m.Address, m.Private, m.ProviderID = machine.Address(), machine.Private, machine.ProviderID
 	m.Begun = now // the machine's time does not include waiting for its create

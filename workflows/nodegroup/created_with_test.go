@@ -48,9 +48,13 @@ func TestCreatedMachinesMayStay(t *testing.T) {
 		}
 		spec := cluster.Spec{Cloud: cluster.Cloud{Zone: "a"}, NodeGroups: []cluster.NodeGroup{ng}}
 		g := &group{memberList: memberList{in: runbook.GroupInputs{Spec: spec}.Worker(ng)}}
-		m := &api.Member{Slot: rapid.IntRange(0, 9).Draw(t, "slot"), Alternative: rapid.IntRange(0, g.countPlacementOptions()-1).Draw(t, "choice")}
-		if flavor, zone := g.flavorAndZone(m); !plan.MayHave(spec, "worker", flavor, zone) {
-			t.Fatalf("a machine %s in %s would be replaced at once", flavor, zone)
+		g.placesBySlot = rapid.Bool().Draw(t, "by slot")
+		m := &api.Member{Slot: rapid.IntRange(0, 9).Draw(t, "slot")}
+		g.place(m)
+		for more := true; more; more = g.placeElsewhere(m) {
+			if flavor, zone := g.flavorAndZone(m); !plan.MayHave(spec, "worker", flavor, zone) {
+				t.Fatalf("a machine %s in %s would be replaced at once", flavor, zone)
+			}
 		}
 	})
 }

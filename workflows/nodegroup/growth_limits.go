@@ -155,7 +155,7 @@ func (l *growthLimits) retriesAutomatically(m *api.Member) bool {
 // placeholder ids if the request has an id, because the autoscaler measures its own timeout from when
 // it first saw an id.
 func (l *growthLimits) retryFailedMembers(now time.Time, request string) {
-	l.state.Failure = nil
+	l.state.Failure, l.state.FailedStarts = nil, nil
 	renewed := 0
 	for _, m := range l.state.Members {
 		m.Silent, m.Boot.Unanswered = false, 0 // the route to it may have been mended
@@ -176,8 +176,10 @@ func (l *growthLimits) retryFailedMembers(now time.Time, request string) {
 func (l *growthLimits) retry(now time.Time, m *api.Member) {
 	m.Failure, m.Replaces, m.Accepted, m.Begun, m.Alternative, m.Lost = nil, 0, now, time.Time{}, 0, false
 	phase := api.MemberWanted
-	if m.CloudID != "" {
+	if m.SoldOut = nil; m.CloudID != "" {
 		phase = api.MemberBooting
+	} else if !m.Evidence.Unanswered {
+		m.Flavor, m.Zone = "", ""
 	}
 	l.setPhase(now, m.ID, phase, "")
 }

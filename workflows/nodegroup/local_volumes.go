@@ -116,9 +116,10 @@ func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 	} else if how.Any {
 		ready := slices.DeleteFunc(g.scalingState().RemovalCandidates(), func(c plan.RemovalCandidate) bool { return !c.Ready })
 		last := !m.NotReady.IsZero() && len(ready) == 1
-		rest := slices.DeleteFunc(g.scalingState().RemovalCandidates(), func(c plan.RemovalCandidate) bool {
-			return g.member(c.ID).KeptForVolumes != "" || last && c.Ready
-		})
+		rest := g.scalingState().RemovalCandidates()
+		for i, c := range rest {
+			rest[i].Stays = g.member(c.ID).KeptForVolumes != "" || last && c.Ready
+		}
 		for _, id := range plan.MembersToRemove(rest, 1) {
 			other = g.member(id)
 		}

@@ -28,6 +28,8 @@ type memberList struct {
 	forgot bool
 	// inProgress are the ids of members that a coroutine works on.
 	inProgress map[string]bool
+	// placesBySlot is true in runs that began before runbook.Release3.
+	placesBySlot bool
 }
 
 // newMemberList continues the state of an earlier run, or begins with no members. The ids of
@@ -142,10 +144,10 @@ func (l *memberList) freeSlot() int {
 	return plan.FreeSlot(taken)
 }
 
-// slotIn returns the lowest free slot of a zone for a new member, or its own slot if the group has no such zone.
+// slotIn returns the slot of a new member that belongs into a zone. If places follow from slots, that is the lowest free one of the zone.
 func (l *memberList) slotIn(m *api.Member, zone string) int {
 	first := slices.Index(l.in.Zones, zone)
-	if first < 0 {
+	if first < 0 || !l.placesBySlot {
 		return m.Slot
 	}
 	for slot := first; ; slot += len(l.in.Zones) {

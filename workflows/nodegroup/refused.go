@@ -28,10 +28,12 @@ func neverRan(m *api.Member) bool {
 // handleRefusal treats a machine that the cloud has accepted and then not started like a refused create. Without capacity the next zone
 // or alternative is tried, after an error of the cloud the same one. Otherwise the member fails without a machine.
 func (r *replacer) handleRefusal(now time.Time, refused *api.Member, why cloud.Refusal) {
+	if why.Kind == fault.Internal {
+		r.noteFailedStart(now, refused)
+	}
 	m := r.addSuccessor(now, refused)
 	switch {
-	case why.Kind == fault.Capacity && m.Alternative < r.countPlacementOptions()-1:
-		m.Alternative++
+	case why.Kind == fault.Capacity && r.placeElsewhere(m):
 	case why.Kind == fault.Internal && m.Replaces < r.maxReplacements():
 		m.Replaces++
 	default:
@@ -50,7 +52,7 @@ func (r *replacer) addSuccessor(now time.Time, refused *api.Member) *api.Member 
 	m.Slot, refused.Slot, refused.Successor = was.Slot, m.Slot, m.ID
 	m.Alternative, m.Replaces, m.Aliases = was.Alternative, was.Replaces, m.Aliases[max(0, len(m.Aliases)-maxAliases):]
 	m.Surge, m.For, m.Reason, m.Named, m.ReplacesWith = was.Surge, was.For, was.Reason, was.Named, was.ReplacesWith
-	m.Lose = was.Lose
+	m.Lose, m.Flavor, m.Zone, m.Near, m.SoldOut = was.Lose, was.Flavor, was.Zone, was.Near, was.SoldOut
 	m.Boot.Follows, m.BootNote = was.Boot.Follows, was.BootNote
 	if was.Adopted {
 		m.Accepted = now // it had no deadline

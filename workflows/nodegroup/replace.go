@@ -85,6 +85,7 @@ func withCauses(m *api.Member, message string) string {
 // failed and the group backs off. The slot counts towards the target in both cases.
 func (r *replacer) replaceOrFail(now time.Time, m *api.Member, why *api.Failure) {
 	why.Message = withCauses(m, why.Message)
+	r.noteFailedStart(now, m)
 	if m.Surge {
 		// The member that it was to replace stays.
 		if old := r.member(m.For); old != nil {
@@ -118,7 +119,7 @@ func (r *replacer) replaceOrFail(now time.Time, m *api.Member, why *api.Failure)
 // m. drain says that m's node may have pods.
 func (r *replacer) createReplacement(now time.Time, m *api.Member, drain bool) *api.Member {
 	replacement := r.addMember(now, api.GroupMember{Instance: m.Instance, Aliases: m.Aliases, Origin: m.Origin, Accepted: m.Accepted, Replaces: m.Replaces + 1})
-	replacement.Overdue, m.Overdue, replacement.Outage = m.Overdue, "", m.Outage
+	replacement.Overdue, m.Overdue, replacement.Outage, replacement.Near = m.Overdue, "", m.Outage, m.Zone
 	if m.Reinstalls() {
 		replacement.Retakes = m.Retakes
 	}
@@ -251,7 +252,7 @@ func drainAfter(in temporalact.ReplaceInput, before *cluster.DrainSettings) *clu
 func (r *replacer) addSurgeMachine(now time.Time, m *api.Member) *api.Member {
 	m.ReplaceFailed, m.KeptForVolumes = "", ""
 	s := r.addMember(now, api.GroupMember{For: m.ID, Origin: api.OriginPerson, Accepted: now})
-	s.Surge, s.Note = true, "will replace "+m.Name
+	s.Surge, s.Note, s.Near = true, "will replace "+m.Name, m.Zone
 	r.dirty = true
 	return s
 }
@@ -365,7 +366,14 @@ func (r *replacer) retryReplacement(now time.Time, failed *api.Member, in tempor
 func (r *replacer) addControlPlaneFor(now time.Time, id, name string) *api.Member {
 	replacement := r.addMember(now, api.GroupMember{For: id, Accepted: now})
 	replacement.Note = "replaces " + name
-	if m := r.member(id); m != nil && m.Silent { // the new one serves the request for which that one was made, in its zone
+	m := r.member(id)
+	if m == nil {
+		return replacement
+	}
+	if replacement.Near = m.Zone; m.Silent || m.Phase == api.MemberFailed {
+		r.noteFailedStart(now, m)
+	}
+	if m.Silent { // the new one serves the request for which that one was made
 		_, zone := r.flavorAndZone(m)
 		replacement.For, replacement.Boot.Follows, replacement.BootNote = cmp.Or(m.For, id), id, replacesSilent(m)
 		replacement.Slot = r.slotIn(replacement, zone)

@@ -109,7 +109,7 @@ func (g *group) addExistingMachines(now time.Time, list []cloud.Machine) {
 		g.state.Members = append(g.state.Members, &api.Member{
 			Slot: g.freeSlot(), Begun: now, Discovered: true,
 			GroupMember: api.GroupMember{
-				Instance: api.PlaceholderInstance(g.in.Cluster.Name, g.in.Group, m.Ref.ID, 0), Accepted: now, Origin: origin, Adopted: true,
+				Instance: api.PlaceholderInstance(g.in.Cluster.Name, g.in.Group, m.Ref.ID, 0), Accepted: now, Origin: origin, Adopted: true, Zone: m.Zone,
 				MemberStatus: api.MemberStatus{
 					ID: m.Ref.ID, Name: m.Name, Group: g.in.Group, Role: g.in.Role, Phase: api.MemberBooting, Since: now,
 					CloudID: m.Ref.Cloud, CloudState: m.State, Address: m.Address(), Private: m.Private, ProviderID: m.ProviderID,

@@ -82,7 +82,11 @@ func (g *group) lastRead() time.Time {
 
 // currentFacts are the properties of the group that the autoscaler needs.
 func (g *group) currentFacts() api.GroupFacts {
-	return scaling.FactsOf(g.in, g.state.Template, g.Timing().Provision)
+	facts := scaling.FactsOf(g.in, g.state.Template, g.Timing().Provision)
+	if len(g.in.Zones) > 1 && !g.placesBySlot {
+		facts.Zones = g.in.Zones
+	}
+	return facts
 }
 
 // Phases of a group in the search attribute IchorPhase, by which lists of workflows can be

@@ -67,7 +67,7 @@ func (n *nodeTemplate) templateInput() cloudact.GetNodeTemplateInput {
 	_, zone := n.flavorAndZone(&api.Member{})
 	in := cloudact.GetNodeTemplateInput{
 		Ref: n.in.Cluster, Cloud: n.in.Cloud, Group: n.in.Group, Role: n.in.Role, Zone: zone, Flavor: n.in.Flavor, DiskGiB: n.in.DiskGiB,
-		Mixed: n.countPlacementOptions() > 1,
+		Mixed: len(n.in.Zones) > 1 || len(n.in.Alternatives) > 0,
 	}
 	if s := n.in.Standalone; s != nil {
 		in.Standalone, in.Labels, in.Taints, in.Resources, in.System = true, s.Labels, s.Taints, s.Resources, n.in.ImageID

@@ -57,7 +57,8 @@ func TestTemplateFollowsItsModels(t *testing.T) {
 	want("another basis", 8000, false)
 
 	for id, m := range map[string]api.Member{
-		"model": {Begun: hour(6)}, "next zone": {Begun: hour(6), Alternative: 1}, "alternative": {Begun: hour(6), Alternative: 2}, "before": {Begun: hour(4)},
+		"model": {Begun: hour(6)}, "next zone": {Begun: hour(6), GroupMember: api.GroupMember{Zone: "c"}},
+		"alternative": {Begun: hour(6), Flavor: "other"}, "before": {Begun: hour(4)},
 	} {
 		m.ID = id
 		n.state.Members = append(n.state.Members, &m)

@@ -23,6 +23,9 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	ctx, _ = workflow.NewDisconnectedContext(ctx)
 	r := newRun(ctx, in)
 	r.replacesFirstNodes, r.asksConsent = runbook.Since(ctx, runbook.Release3), runbook.Since(ctx, runbook.Release3)
+	if r.placesBySlot = !runbook.Since(ctx, runbook.Release3); !r.placesBySlot {
+		r.takeOverPlaces()
+	}
 	if err := r.registerHandlers(ctx); err != nil {
 		return err
 	}
@@ -175,6 +178,7 @@ func (r *run) reconcile(ctx workflow.Context) {
 	now := workflow.Now(ctx)
 	r.adopting = r.adopting && len(r.joins.joiningMembers(now)) > 0
 	r.initMembers(now)
+	r.forgetFailedStarts(now)
 	r.leases.checkExpiredLeases(now)
 	r.timeouts.failOverdueMembers(now)
 	r.replacer.removeUnneededSurge(now)
@@ -247,6 +251,7 @@ func (r *run) startWork(ctx workflow.Context) {
 			r.setPhase(workflow.Now(ctx), m.ID, api.MemberCreating, "")
 			fallthrough
 		case m.Phase == api.MemberCreating:
+			r.place(m)
 			r.tasks.startMemberTask(r.tasks.untilNewRun, m.ID, r.creator.createMember)
 		case m.Lease != nil: // not deleted before its lease is returned
 		case m.Phase == api.MemberDraining || m.Phase == api.MemberDeleting:

@@ -102,10 +102,14 @@ func ShowsMachine(m api.GroupMember) bool {
 func (s State) RemovalCandidates() (out []plan.RemovalCandidate) {
 	for _, m := range s.Members {
 		if down := !m.NotReady.IsZero(); m.Counted() {
-			out = append(out, plan.RemovalCandidate{
+			c := plan.RemovalCandidate{
 				ID: cmp.Or(m.ID, m.Instance), HasMachine: m.CloudID != "" || s.FromMemo && ShowsMachine(m), RequestedAt: m.Accepted,
 				Joined: m.Phase == api.MemberJoined || down, Ready: m.Phase == api.MemberReady && !down, Failed: m.Phase == api.MemberFailed,
-			})
+			}
+			if len(s.Facts.Zones) > 0 {
+				c.Zone, c.Outside = m.Zone, !slices.Contains(s.Facts.Zones, m.Zone)
+			}
+			out = append(out, c)
 		}
 	}
 	return out

@@ -108,17 +108,9 @@ func ControlPlanesToKeep(all []ControlPlane, recorded int) int {
 // settings, one whose node is not ready, one that cannot take the virtual IP address, one in the zone that has most of them,
 // one that does not lead etcd, and the youngest. The order of the input does not matter.
 func ControlPlaneToRemove(all []ControlPlane) string {
-	inZone := map[string]int{}
+	var spread Spread
 	for _, c := range all {
-		if c.State != ControlPlaneFailed {
-			inZone[c.Zone]++
-		}
-	}
-	yes := func(b bool) int {
-		if b {
-			return 1
-		}
-		return 0
+		spread.Add(c.Zone, ZoneCount{Staying: yes(c.State != ControlPlaneFailed)})
 	}
 	return slices.MinFunc(all, func(a, b ControlPlane) int {
 		return cmp.Or(
@@ -127,7 +119,7 @@ func ControlPlaneToRemove(all []ControlPlane) string {
 			yes(b.Former)-yes(a.Former),
 			yes(b.NotReady)-yes(a.NotReady),
 			yes(b.LacksVIP)-yes(a.LacksVIP),
-			inZone[b.Zone]-inZone[a.Zone],
+			spread.compare(b.Zone, a.Zone),
 			yes(a.Leader)-yes(b.Leader),
 			b.Since.Compare(a.Since),
 			strings.Compare(a.ID, b.ID),
@@ -135,21 +127,14 @@ func ControlPlaneToRemove(all []ControlPlane) string {
 	}).ID
 }
 
-// ZoneForControlPlane returns the zone for a new control plane: the first of those with the fewest that stay.
+// ZoneForControlPlane returns the zone for a new control plane. Those with former settings do not stay.
 func ZoneForControlPlane(zones []string, all []ControlPlane) string {
-	best, least := "", 0
-	for _, z := range zones {
-		n := 0
-		for _, c := range all {
-			if c.Zone == z && !c.Former {
-				n++
-			}
-		}
-		if best == "" || n < least {
-			best, least = z, n
-		}
+	var spread Spread
+	for _, c := range all {
+		spread.Add(c.Zone, ZoneCount{Staying: yes(!c.Former)})
 	}
-	return best
+	place, _ := spread.Place([]cluster.Placement{{Zones: zones}}, nil, "")
+	return place.Zone
 }
 
 // ofReplicas completes the change of the number of control planes.

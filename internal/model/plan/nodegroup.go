@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -17,25 +18,30 @@ type RemovalCandidate struct {
 	Failed bool
 	// RequestedAt is when the member was requested.
 	RequestedAt time.Time
+	// Zone is empty in a group that is not spread over zones. Outside says that it is none of those.
+	Zone    string
+	Outside bool
+	// Stays says that it only counts for its zone, and is not chosen.
+	Stays bool
 }
 
-// MembersToRemove chooses n members, in the order in which they are removed: failed ones, those
-// without a machine, machines that boot, nodes that are not ready, and then ready nodes, the
-// youngest first. The order of the input does not matter.
-func MembersToRemove(all []RemovalCandidate, n int) []string {
-	sorted := slices.Clone(all)
-	slices.SortFunc(sorted, func(a, b RemovalCandidate) int {
-		if d := a.removalRank() - b.removalRank(); d != 0 {
-			return d
-		}
-		if d := b.RequestedAt.Compare(a.RequestedAt); d != 0 {
-			return d
-		}
-		return strings.Compare(a.ID, b.ID)
-	})
-	var out []string
-	for _, c := range sorted[:min(max(n, 0), len(sorted))] {
-		out = append(out, c.ID)
+// MembersToRemove chooses n members, in the order in which they are removed: failed ones, those without a machine, machines that boot,
+// nodes that are not ready, and then ready nodes. Among equals those outside of the group's zones go first, then one of the zone that has
+// most, then the youngest. The order of the input does not matter.
+func MembersToRemove(all []RemovalCandidate, n int) (out []string) {
+	var spread Spread
+	for _, c := range all {
+		spread.Add(c.Zone, ZoneCount{Staying: 1})
+	}
+	left := slices.DeleteFunc(slices.Clone(all), func(c RemovalCandidate) bool { return c.Stays })
+	for len(out) < n && len(left) > 0 {
+		next := slices.MinFunc(left, func(a, b RemovalCandidate) int {
+			return cmp.Or(a.removalRank()-b.removalRank(), yes(b.Outside)-yes(a.Outside), spread.compare(b.Zone, a.Zone),
+				b.RequestedAt.Compare(a.RequestedAt), strings.Compare(a.ID, b.ID))
+		})
+		spread.Add(next.Zone, ZoneCount{Staying: -1})
+		i := slices.Index(left, next)
+		out, left = append(out, next.ID), slices.Delete(left, i, i+1)
 	}
 	return out
 }
@@ -57,7 +63,11 @@ func (c RemovalCandidate) removalRank() int {
 // MembersWithoutMachine chooses up to n members that have no working machine, in the order of
 // MembersToRemove. Only these may go when the target size is decreased without naming nodes.
 func MembersWithoutMachine(all []RemovalCandidate, n int) []string {
-	return MembersToRemove(slices.DeleteFunc(slices.Clone(all), func(c RemovalCandidate) bool { return c.HasMachine && !c.Failed }), n)
+	all = slices.Clone(all)
+	for i, c := range all {
+		all[i].Stays = c.HasMachine && !c.Failed
+	}
+	return MembersToRemove(all, n)
 }
 
 // FreeSlot returns the lowest slot that is not taken. Slots are reused from the lowest, so that
