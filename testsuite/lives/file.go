@@ -60,6 +60,8 @@ type File struct {
 	Translated bool
 	// Pool takes the machines from lifePool.
 	Pool bool
+	// racks spreads the groups on that pool over racksOf.
+	racks bool
 	// volumeKey, unless empty, gives each node an encrypted volume. ephemeral limits EPHEMERAL on control planes and worker nodes, unless 0.
 	volumeKey string
 	Ephemeral [2]int

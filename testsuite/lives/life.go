@@ -65,6 +65,9 @@ type Life struct {
 	OnPool   bool
 	PoolText string
 	mended   map[string]bool
+	// hasRacks says that its groups are spread over racks.
+	hasRacks bool
+	racks    *racks
 	// small is nil unless that pool has no spare. heeded is when people last followed the advice for it.
 	small  *smallPool
 	heeded time.Time

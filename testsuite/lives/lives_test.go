@@ -20,7 +20,7 @@ import (
 var fixedSeeds = []uint64{3, 4, 5, 6, 7, 8, 9, 11, 42}
 
 // poolSeeds run on a pool with them. They have a replacement that outlasts a revert, and a dirty machine that returns.
-// Seed 47 has no spare, and a machine that gets a new mainboard and later dies.
+// Seed 47 has no spare, and a machine that gets a new mainboard and later dies. Seeds 1 and 61 have racks.
 var poolSeeds = []uint64{1, 47, 61, 183}
 
 // wavesEvery makes the lives whose seeds it divides those with waves, unless they are on a pool. A draw would change all other lives.
@@ -70,7 +70,7 @@ func runLife(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *total
 	l := NewLife(t, random)
 	l.storesData = seed%10 == 2
 	l.alarms, l.moves = hasAlarms(seed), hasMoves(seed) && !onPool
-	l.losses = hasLosses(seed)
+	l.losses, l.hasRacks = hasLosses(seed), seed%3 == 1
 	if l.OnPool = onPool; seed%wavesEvery == 0 && !onPool {
 		l.waves = newDrawnWaves(l)
 		defer func() { sum.waves.add(l.waves.counts) }()
