@@ -20,7 +20,7 @@ func TestSameMemberSeesEveryField(t *testing.T) {
 		"For": true, "ReplaceFailed": true, "Origin": true, "Replaces": true, "Lease": true, "Group": true, "Role": true,
 		"Since": true, "CloudState": true, "NotReady": true, "Address": true, "Private": true, "CreatedWith": true, "Lost": true,
 		"KeptForVolumes": true, "Adopted": true, "Survivor": true, "BootNote": true, "Silent": true, "Overdue": true, "NoRestart": true, "Deadline": true,
-		"Retakes": true, "InsteadOf": true, "Checking": true, "Holds": true,
+		"Retakes": true, "InsteadOf": true, "Checking": true, "Holds": true, "Zone": true,
 	}
 	var try func(v reflect.Value, of api.GroupMember, changed func() api.GroupMember)
 	try = func(v reflect.Value, of api.GroupMember, changed func() api.GroupMember) {
