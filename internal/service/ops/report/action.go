@@ -43,11 +43,13 @@ type Action struct {
 	Seen    Seen               `json:"seen,omitzero"`
 	// Effect says what an approval allows, beyond the name of its step.
 	Effect string `json:"effect,omitempty"`
+	// Retry says that nothing waits for it: it only brings the next attempt forward.
+	Retry bool `json:"retry,omitempty"`
 }
 
 // unblocks reports whether an action lets something go on that waits for it.
 func (a Action) unblocks() bool {
-	return slices.Contains([]ActionKind{
+	return !a.Retry && slices.Contains([]ActionKind{
 		ActionResume, ActionResumeGroup, ActionApprove, ActionApproveDeletions, ActionSkipNode, ActionFleetResume, ActionFleetApprove,
 	}, a.Kind)
 }

@@ -9,10 +9,17 @@ import (
 
 // Problem is a problem and its remedy.
 type Problem struct {
+	// Group and Node are its subject within a cluster, if it has one. Cluster is set among the problems of a source.
+	Cluster string `json:"cluster,omitempty"`
+	Group   string `json:"group,omitempty"`
+	Node    string `json:"node,omitempty"`
+
 	What string        `json:"what"`
 	Do   remedy.Remedy `json:"do,omitempty"`
 	// Actions are the requests among Do that the API takes.
 	Actions []Action `json:"actions,omitempty"`
+	// Waits says that nothing is broken: a person has asked for a pause, which only a person ends.
+	Waits bool `json:"waits,omitempty"`
 }
 
 // String returns the problem and its remedy on one line.
@@ -24,7 +31,9 @@ func (t Problem) String() string {
 }
 
 // WaitsForPerson reports whether something goes on only after one of the problem's actions.
-func (t Problem) WaitsForPerson() bool { return slices.ContainsFunc(t.Actions, Action.unblocks) }
+func (t Problem) WaitsForPerson() bool {
+	return t.Waits || slices.ContainsFunc(t.Actions, Action.unblocks)
+}
 
 // The health of a cluster, and the results of checks.
 const (
