@@ -2,9 +2,12 @@ package workflows_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/testsuite/lives/rig"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -36,5 +39,28 @@ func TestGroupKnowsItsZones(t *testing.T) {
 			t.Errorf("the zones are still guessed: %+v", s.Members)
 		}
 		replaceEach("after an update")
+	})
+}
+
+// The replacement after a spot notice stays in its zone. Its drain is urgent, unlike that of other replacements.
+func TestSpotNoticeKeepsTheZone(t *testing.T) {
+	withGroupOf(t, onAWS(rig.Spec(1, "min: 0, max: 9, count: 2, spot: true, "+threeZones)), func(g *group) {
+		ending, noticed := g.machines()[1], false
+		g.On("WatchNodes", func(c rig.Call) (any, error) {
+			if name := strings.TrimPrefix(ending.Name, "demo-worker-"); !noticed && slices.Contains(c.In.(watch.WatchNodesInput).Nodes, name) {
+				noticed = true
+				return watch.NodesSeen{Ending: []string{name}}, nil
+			}
+			return c.Run()
+		})
+		g.Must(g.replace(g.machines()[0].ID)) // a new watch begins
+		g.after(3*soon, "2 ready")
+		drains := rig.Inputs[kubeact.DrainNodeInput](g.Rig, "DrainNode")
+		if len(drains) != 2 || slices.ContainsFunc(drains, func(in kubeact.DrainNodeInput) bool { return in.Urgent != (in.Name == ending.Name) }) {
+			t.Errorf("the notice was for %s, and the drains are %+v", ending.Name, drains)
+		}
+		if now := g.machines()[1]; now.Zone != ending.Zone {
+			t.Errorf("a machine of %s is replaced in %s", ending.Zone, now.Zone)
+		}
 	})
 }

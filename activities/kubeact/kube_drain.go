@@ -30,6 +30,8 @@ type DrainNodeInput struct {
 	Replacement string `json:"replacement,omitempty"`
 	// Volumes is that of CordonNodeInput. It is checked again at the end: a pod that came just before the cordon gets its volume later.
 	Volumes *activities.VolumeCheck `json:"volumes,omitempty"`
+	// Urgent is live.Drain.Urgent.
+	Urgent bool `json:"urgent,omitempty"`
 }
 
 // DrainResult says how a drain has ended.
@@ -51,6 +53,7 @@ func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, e
 	}
 	d := live.Drain{
 		Node: live.NodeID{Name: in.Name, Machines: in.Machines}, ID: cmp.Or(in.ID, activity.GetInfo(ctx).WorkflowExecution.RunID), Final: true,
+		Urgent: in.Urgent,
 	}
 	out, err := k.drain(ctx, in.Kube, d, drainExtras{replacement: in.Replacement}, func(recorded cluster.Record) cluster.DrainOptions {
 		return in.Drain.Over(recorded.DrainOf(in.Group)).Options()

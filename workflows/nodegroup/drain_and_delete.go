@@ -147,7 +147,7 @@ func (r *remover) drainNode(ctx workflow.Context, m *api.Member) error {
 			_, err = runbook.CallDisruptive(ctx, r.removalOf(m), r.Waiting("drain "+m.Name, r.Timing().Drain),
 				runbook.A.Kube.DrainNode, kubeact.DrainNodeInput{
 					Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Group: r.in.Group, Drain: m.DrainWith, ID: m.ID, Replacement: m.Replacement,
-					Volumes: r.volumeCheck(m),
+					Volumes: r.volumeCheck(m), Urgent: m.Reason == plan.ForFailure,
 				})
 			done = true
 		})

@@ -32,8 +32,8 @@ const (
 )
 
 // leaveBalancers takes a node out of the load balancers of Services and Ingresses, and returns what evictions have to wait for; empty for
-// nothing. The node stays in them while no other could take its traffic.
-func (dr *Drainer) leaveBalancers(ctx context.Context, n *corev1.Node) (waits string, err error) {
+// nothing. The node stays in them while no other could take its traffic. An urgent drain does not wait until one can.
+func (dr *Drainer) leaveBalancers(ctx context.Context, n *corev1.Node, urgent bool) (waits string, err error) {
 	const leaves = "load balancers stop sending traffic to it"
 	if _, labelled := n.Labels[corev1.LabelNodeExcludeBalancers]; labelled || !mayExclude(n) {
 		if since, own := excludedSince(n); own && dr.isRecent(since, balancerLeaveTime) && readiness(n) == corev1.ConditionTrue {
@@ -48,6 +48,9 @@ func (dr *Drainer) leaveBalancers(ctx context.Context, n *corev1.Node) (waits st
 	case err != nil || len(others) == 0:
 		return "", APIError("read the load balancers of node "+n.Name, err)
 	case readiness(n) == corev1.ConditionTrue && !slices.ContainsFunc(others, dr.getsTraffic):
+		if urgent {
+			return "", nil
+		}
 		return "load balancers begin to send traffic to " + others[0].Name, nil
 	}
 	err = dr.nodes.changeNode(ctx, "take node "+n.Name+" out of load balancers", n.Name, func(n *corev1.Node) (*nodeChange, error) {

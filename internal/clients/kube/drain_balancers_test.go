@@ -21,13 +21,13 @@ import (
 
 // balanced is a cluster whose nodes n and other have a pod each, and get the traffic of a load balancer.
 type balanced struct {
-	t        *testing.T
-	api      *fake.Clientset
-	n, other *corev1.Node
-	service  *corev1.Service
-	more     []runtime.Object
-	options  cluster.DrainOptions
-	evicted  bool
+	t               *testing.T
+	api             *fake.Clientset
+	n, other        *corev1.Node
+	service         *corev1.Service
+	more            []runtime.Object
+	options         cluster.DrainOptions
+	urgent, evicted bool
 }
 
 func withBalancer(t *testing.T, name string, set, test func(*balanced)) {
@@ -68,7 +68,7 @@ func (b *balanced) drain(name string) time.Duration {
 	b.t.Helper()
 	begun := time.Now()
 	for b.evicted = false; time.Since(begun) < time.Hour; time.Sleep(time.Second) {
-		left, err := holding(b.api).Drainer.DrainRound(b.t.Context(), live.Drain{Node: live.NodeID{Name: name}, Options: b.options})
+		left, err := holding(b.api).Drainer.DrainRound(b.t.Context(), live.Drain{Node: live.NodeID{Name: name}, Options: b.options, Urgent: b.urgent})
 		if b.must(err); b.evicted == (left.Waits != "") {
 			b.t.Fatalf("a pod is evicted: %t, and the drain waits for %q", b.evicted, left.Waits)
 		}
@@ -136,8 +136,10 @@ func TestNodeLeavesLoadBalancersBeforeItsDrain(t *testing.T) {
 		"the other is new": {
 			func(b *balanced) { b.other.Status.Conditions[0].LastTransitionTime = metav1.Now() }, true, balancerJoinTime + balancerLeaveTime,
 		},
-		"local traffic to its pod alone": {set: servedOnlyBy("n")},
-		"local traffic to both":          {servedOnlyBy("n", "other"), true, balancerLeaveTime},
+		"a spot notice":                       {func(b *balanced) { b.urgent = true }, true, balancerLeaveTime},
+		"a spot notice, and the other is new": {set: func(b *balanced) { b.urgent, b.other.Status.Conditions[0].LastTransitionTime = true, metav1.Now() }},
+		"local traffic to its pod alone":      {set: servedOnlyBy("n")},
+		"local traffic to both":               {servedOnlyBy("n", "other"), true, balancerLeaveTime},
 	} {
 		withBalancer(t, name, tc.set, func(b *balanced) {
 			b.hold("n")

@@ -137,6 +137,19 @@ func TestDrainReturnsEarly(t *testing.T) {
 	}
 }
 
+func TestDrainIsUrgentAsItsInputSays(t *testing.T) {
+	recorded.test(t, func(c *scene) {
+		var urgent []bool
+		rounds(func(d live.Drain) (live.DrainState, error) {
+			urgent = append(urgent, d.Urgent)
+			return live.DrainState{}, nil
+		})(c)
+		act(c, c.DrainNode, kubeact.DrainNodeInput{Kube: ofCluster, Name: "n"})
+		act(c, c.DrainNode, kubeact.DrainNodeInput{Kube: ofCluster, Name: "n", Urgent: true})
+		c.want(!urgent[0] && urgent[len(urgent)-1], urgent)
+	})
+}
+
 // All attempts of a drain have one id. The drain for new taints has another than that of the whole node.
 func TestDrainsHaveTheirOwnIDs(t *testing.T) {
 	recorded.test(t, func(c *scene) {

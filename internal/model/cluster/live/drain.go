@@ -12,7 +12,9 @@ type Drain struct {
 	// ID is the same in all rounds and attempts of a drain, and another in the next drain of the node.
 	ID string
 	// Final says that the machine is deleted next, which ends whatever still runs on it.
-	Final   bool
+	Final bool
+	// Urgent says that the machine may end by itself at any moment, as after a spot notice.
+	Urgent  bool
 	Options cluster.DrainOptions
 }
 
