@@ -30,7 +30,7 @@ type DrainNodeInput struct {
 	Replacement string `json:"replacement,omitempty"`
 	// Volumes is that of CordonNodeInput. It is checked again at the end: a pod that came just before the cordon gets its volume later.
 	Volumes *activities.VolumeCheck `json:"volumes,omitempty"`
-	// Urgent is live.Drain.Urgent.
+	// Urgent says that the machine may end by itself at any moment, as after a spot notice.
 	Urgent bool `json:"urgent,omitempty"`
 }
 
@@ -53,7 +53,9 @@ func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, e
 	}
 	d := live.Drain{
 		Node: live.NodeID{Name: in.Name, Machines: in.Machines}, ID: cmp.Or(in.ID, activity.GetInfo(ctx).WorkflowExecution.RunID), Final: true,
-		Urgent: in.Urgent,
+	}
+	if in.Urgent {
+		d.MaxWait = urgentWait
 	}
 	out, err := k.drain(ctx, in.Kube, d, drainExtras{replacement: in.Replacement}, func(recorded cluster.Record) cluster.DrainOptions {
 		return in.Drain.Over(recorded.DrainOf(in.Group)).Options()
@@ -83,6 +85,9 @@ func (k *Kube) DrainForWork(ctx context.Context, in DrainForWorkInput) (DrainRes
 	return k.drain(ctx, wire.KubeTarget{Ref: in.Ref}, d, drainExtras{early: in.Early}, func(cluster.Record) cluster.DrainOptions { return in.Options })
 }
 
+// urgentWait limits the wait for load balancers to a quarter of the time that a spot notice leaves.
+const urgentWait = 30 * time.Second
+
 // volumesTimeout limits the wait for the volumes of evicted pods. It is half the time after which Kubernetes detaches a volume by force.
 const volumesTimeout = 3 * time.Minute
 
@@ -99,6 +104,10 @@ func (k *Kube) drain(
 ) (DrainResult, error) {
 	var attached []string
 	var terminating bool
+	if end, ok := ctx.Deadline(); ok { // the evictions keep half of the time
+		half := max(time.Until(end)/2, time.Millisecond)
+		d.MaxWait = min(cmp.Or(d.MaxWait, half), half)
+	}
 	emptied := attempt.Stable{Need: volumesTimeout}
 	err := attempt.Poll(ctx, "drain node "+d.Node.Name, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		api, recorded, err := k.Clients.OpenWithRecord(ctx, t)

@@ -118,7 +118,7 @@ func (c *creator) createMachine(ctx workflow.Context, id string) (*cloud.Machine
 // members.
 func (c *creator) handleCreated(now time.Time, id string, machine cloud.Machine) {
 	m := c.member(id)
-	m.CloudID, m.CloudState, m.Zone = machine.Ref.Cloud, machine.State, cmp.Or(machine.Zone, m.Zone)
+	m.CloudID, m.CloudState, m.Zone = machine.Ref.Cloud, machine.State, cmp.Or(m.Zone, machine.Zone) // the cloud may name it otherwise
 	c.pool.takeName(m, machine)
 	m.Address, m.Private, m.ProviderID = machine.Address(), machine.Private, machine.ProviderID
 	m.Begun = now // the machine's time does not include waiting for its create

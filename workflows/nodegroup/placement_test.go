@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -136,6 +137,22 @@ func TestZoneThatIsDownIsAvoided(t *testing.T) {
 	}
 	z.settle()
 	want("after the repair of both nodes of b", "aaaccc")
+}
+
+// A cloud accepts each machine, names another zone than the requested one, and then has no host for it.
+func TestLateRefusalsEnd(t *testing.T) {
+	z := newZoned()
+	z.requests.handleRequest(began, api.SignalSetTarget, api.ScaleRequest{Target: new(1)}, true)
+	for tried := range 4 {
+		m := z.findMember(func(m *api.Member) bool { return m.Counted() })
+		if failed := m.Phase == api.MemberFailed; failed != (tried == 3) {
+			t.Fatalf("after %d refusals it is %s", tried, m.Phase)
+		} else if !failed {
+			z.place(m)
+			z.creator.handleCreated(began, m.ID, cloud.Machine{Ref: cloud.MachineRef{Cloud: m.ID}, Zone: "nova"})
+			z.replacer.handleRefusal(began, m, cloud.Refusal{Kind: fault.Capacity})
+		}
+	}
 }
 
 // A run of the last release has left the places in slots. A create that was sent is repeated in its place.

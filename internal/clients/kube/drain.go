@@ -56,7 +56,7 @@ func (dr *Drainer) DrainRound(ctx context.Context, d live.Drain) (live.DrainStat
 		return out, err
 	}
 	if len(d.Options.Taints) == 0 { // a node that only gets taints runs on
-		if out.Waits, err = dr.leaveBalancers(ctx, n, d.Urgent); err != nil || out.Waits != "" {
+		if out.Waits, err = dr.leaveBalancers(ctx, n, d.MaxWait); err != nil || out.Waits != "" {
 			return out, err
 		}
 	}

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -32,37 +33,51 @@ const (
 )
 
 // leaveBalancers takes a node out of the load balancers of Services and Ingresses, and returns what evictions have to wait for; empty for
-// nothing. The node stays in them while no other could take its traffic. An urgent drain does not wait until one can.
-func (dr *Drainer) leaveBalancers(ctx context.Context, n *corev1.Node, urgent bool) (waits string, err error) {
-	const leaves = "load balancers stop sending traffic to it"
-	if _, labelled := n.Labels[corev1.LabelNodeExcludeBalancers]; labelled || !mayExclude(n) {
-		if since, own := excludedSince(n); own && dr.isRecent(since, balancerLeaveTime) && readiness(n) == corev1.ConditionTrue {
-			return leaves, nil
-		}
+// nothing. The node stays in them, or returns, while no other could take its traffic. maxWait is that of live.Drain.
+func (dr *Drainer) leaveBalancers(ctx context.Context, n *corev1.Node, maxWait time.Duration) (waits string, err error) {
+	const whole = balancerJoinTime + balancerLeaveTime
+	since, own := excludedSince(n)
+	if isExcluded(n) && !own || !mayExclude(n) {
 		return "", nil
 	}
-	others, err := dr.otherBackends(ctx, n)
+	ready, maxWait := readiness(n) == corev1.ConditionTrue, cmp.Or(maxWait, whole)
+	other, err := dr.otherBackend(ctx, n)
 	switch {
-	case apierrors.IsForbidden(err): // the role of a standalone group may be older than this step
+	case apierrors.IsForbidden(err), apierrors.IsNotFound(err): // a standalone group may lack the right, or its cluster the API
 		return "", nil
-	case err != nil || len(others) == 0:
+	case err != nil:
 		return "", APIError("read the load balancers of node "+n.Name, err)
-	case readiness(n) == corev1.ConditionTrue && !slices.ContainsFunc(others, dr.getsTraffic):
-		if urgent {
-			return "", nil
-		}
-		return "load balancers begin to send traffic to " + others[0].Name, nil
+	case other == nil && own:
+		return "", dr.nodes.changeNode(ctx, "put node "+n.Name+" back into load balancers", n.Name, func(n *corev1.Node) (*nodeChange, error) {
+			return (&nodeChange{annotations: map[string]any{}}).include(n), nil
+		})
+	case other == nil:
+		return "", nil
+	case own:
+	case !ready || dr.getsTraffic(other):
+		since = dr.now()
+		err = dr.exclude(ctx, n.Name, since)
+	case maxWait >= whole:
+		return "load balancers begin to send traffic to " + other.Name, nil
 	}
-	err = dr.nodes.changeNode(ctx, "take node "+n.Name+" out of load balancers", n.Name, func(n *corev1.Node) (*nodeChange, error) {
-		if _, labelled := n.Labels[corev1.LabelNodeExcludeBalancers]; labelled || !mayExclude(n) {
-			return nil, nil
-		}
-		return &nodeChange{labels: map[string]any{corev1.LabelNodeExcludeBalancers: excludedPrefix + strconv.FormatInt(dr.now().Unix(), 10)}}, nil
-	})
-	if readiness(n) != corev1.ConditionTrue {
+	if err != nil || !ready || !dr.isRecent(since, min(balancerLeaveTime, maxWait)) {
 		return "", err
 	}
-	return leaves, err
+	return "load balancers stop sending traffic to it", nil
+}
+
+func (dr *Drainer) exclude(ctx context.Context, name string, now time.Time) error {
+	return dr.nodes.changeNode(ctx, "take node "+name+" out of load balancers", name, func(n *corev1.Node) (*nodeChange, error) {
+		if isExcluded(n) || !mayExclude(n) {
+			return nil, nil
+		}
+		return &nodeChange{labels: map[string]any{corev1.LabelNodeExcludeBalancers: excludedPrefix + strconv.FormatInt(now.Unix(), 10)}}, nil
+	})
+}
+
+func isExcluded(n *corev1.Node) bool {
+	_, labelled := n.Labels[corev1.LabelNodeExcludeBalancers]
+	return labelled
 }
 
 // mayExclude reports whether a node has a mark whose removal also removes the label. A drain that has not noticed its cancellation finds none.
@@ -75,12 +90,17 @@ func excludedSince(n *corev1.Node) (time.Time, bool) {
 	return time.Unix(seconds, 0), own && err == nil
 }
 
-// afterDrain adds to a change what returns a drained node to service. A label that others have set stays.
+// afterDrain adds to a change what returns a drained node to service.
 func (c *nodeChange) afterDrain(n *corev1.Node) *nodeChange {
 	if c.annotations == nil {
 		c.annotations = map[string]any{}
 	}
 	c.annotations[AnnotationDrain] = nil
+	return c.include(n)
+}
+
+// include adds to a change what puts a node back into load balancers. A label that others have set stays.
+func (c *nodeChange) include(n *corev1.Node) *nodeChange {
 	if _, own := excludedSince(n); own {
 		c.labels = map[string]any{corev1.LabelNodeExcludeBalancers: nil}
 		c.annotations[AnnotationBalanced] = time.Now().UTC().Format(time.RFC3339)
@@ -92,7 +112,7 @@ func (c *nodeChange) afterDrain(n *corev1.Node) *nodeChange {
 func (dr *Drainer) isRecent(t time.Time, d time.Duration) bool { return dr.now().Sub(t).Abs() < d }
 
 // getsTraffic reports whether load balancers have had the time to add a node.
-func (dr *Drainer) getsTraffic(n corev1.Node) bool {
+func (dr *Drainer) getsTraffic(n *corev1.Node) bool {
 	returned, _ := time.Parse(time.RFC3339, n.Annotations[AnnotationBalanced]) // else it is long ago
 	return !dr.isRecent(returned, balancerJoinTime) && !slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && dr.isRecent(c.LastTransitionTime.Time, balancerJoinTime)
@@ -101,35 +121,40 @@ func (dr *Drainer) getsTraffic(n corev1.Node) bool {
 
 // isBackend reports whether load balancers have a node, and can go on using it. Of two that are drained together, neither relies on the other.
 func isBackend(n *corev1.Node) bool {
-	_, excluded := n.Labels[corev1.LabelNodeExcludeBalancers]
 	drained := n.Spec.Unschedulable && mayExclude(n)
-	return !excluded && !drained && n.DeletionTimestamp == nil && readiness(n) == corev1.ConditionTrue &&
+	return !isExcluded(n) && !drained && n.DeletionTimestamp == nil && readiness(n) == corev1.ConditionTrue &&
 		!slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == cluster.AutoscalerTaint })
 }
 
-// otherBackends returns the nodes that can take the traffic of one. There are none without a load balancer, or if a Service needs that node.
-// Errors are those of client-go.
-func (dr *Drainer) otherBackends(ctx context.Context, n *corev1.Node) ([]corev1.Node, error) {
+// otherBackend returns a node that can take the traffic of one, if possible one that gets traffic already. There is none without a load
+// balancer, or if a Service needs that node. Errors are those of client-go.
+func (dr *Drainer) otherBackend(ctx context.Context, n *corev1.Node) (other *corev1.Node, err error) {
 	services, some, err := dr.balancedServices(ctx)
 	if err != nil || !some {
 		return nil, err
 	}
-	nodes, err := dr.all.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, err
-	}
-	others := slices.DeleteFunc(nodes.Items, func(o corev1.Node) bool { return o.Name == n.Name || !isBackend(&o) })
-	for _, s := range services {
-		if s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
-			continue
-		}
-		// Only nodes with one of its pods answer for such a Service, and a budget may keep the last pod here for long.
-		serving, err := dr.nodesOfEndpoints(ctx, &s)
-		if err != nil || serving[n.Name] && !slices.ContainsFunc(others, func(o corev1.Node) bool { return serving[o.Name] }) {
+	for i := range services {
+		if needs, err := dr.needsNode(ctx, &services[i], n.Name); err != nil || needs {
 			return nil, err
 		}
 	}
-	return others, nil
+	// Each round of each drain asks, so it reads no more nodes than it needs.
+	for page := (metav1.ListOptions{Limit: 10, LabelSelector: "!" + corev1.LabelNodeExcludeBalancers}); ; {
+		list, err := dr.all.CoreV1().Nodes().List(ctx, page)
+		if err != nil {
+			return nil, err
+		}
+		for i := range list.Items {
+			if o := &list.Items[i]; o.Name != n.Name && isBackend(o) {
+				if other = o; dr.getsTraffic(o) {
+					return o, nil
+				}
+			}
+		}
+		if page.Continue = list.Continue; page.Continue == "" {
+			return other, nil
+		}
+	}
 }
 
 // balancedServices reports whether a load balancer sends traffic to nodes, and returns the Services to which one may.
@@ -166,19 +191,33 @@ func (dr *Drainer) balancedServices(ctx context.Context) (services []corev1.Serv
 	return services, len(services) > 0, nil
 }
 
-// nodesOfEndpoints returns the names of the nodes that have a ready pod of a Service.
-func (dr *Drainer) nodesOfEndpoints(ctx context.Context, s *corev1.Service) (map[string]bool, error) {
+// needsNode reports whether only one node answers for a Service. With local traffic, only those with one of its ready pods do, and a budget
+// may keep the last pod on a drained node for long.
+func (dr *Drainer) needsNode(ctx context.Context, s *corev1.Service, name string) (bool, error) {
+	if s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
+		return false, nil
+	}
 	list, err := dr.all.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name})
 	if err != nil {
-		return nil, err
+		return false, err
 	}
-	out := map[string]bool{}
+	var serving []string
 	for _, slice := range list.Items {
 		for _, e := range slice.Endpoints {
 			if e.NodeName != nil && (e.Conditions.Ready == nil || *e.Conditions.Ready) {
-				out[*e.NodeName] = true
+				serving = append(serving, *e.NodeName)
 			}
 		}
 	}
-	return out, nil
+	if !slices.Contains(serving, name) {
+		return false, nil
+	}
+	for _, other := range slices.DeleteFunc(serving, func(o string) bool { return o == name }) {
+		switch o, err := dr.all.CoreV1().Nodes().Get(ctx, other, metav1.GetOptions{}); {
+		case apierrors.IsNotFound(err):
+		case err != nil || isBackend(o):
+			return false, err
+		}
+	}
+	return true, nil
 }

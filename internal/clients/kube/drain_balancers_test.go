@@ -21,13 +21,14 @@ import (
 
 // balanced is a cluster whose nodes n and other have a pod each, and get the traffic of a load balancer.
 type balanced struct {
-	t               *testing.T
-	api             *fake.Clientset
-	n, other        *corev1.Node
-	service         *corev1.Service
-	more            []runtime.Object
-	options         cluster.DrainOptions
-	urgent, evicted bool
+	t        *testing.T
+	api      *fake.Clientset
+	n, other *corev1.Node
+	service  *corev1.Service
+	more     []runtime.Object
+	options  cluster.DrainOptions
+	maxWait  time.Duration
+	evicted  bool
 }
 
 func withBalancer(t *testing.T, name string, set, test func(*balanced)) {
@@ -68,7 +69,7 @@ func (b *balanced) drain(name string) time.Duration {
 	b.t.Helper()
 	begun := time.Now()
 	for b.evicted = false; time.Since(begun) < time.Hour; time.Sleep(time.Second) {
-		left, err := holding(b.api).Drainer.DrainRound(b.t.Context(), live.Drain{Node: live.NodeID{Name: name}, Options: b.options, Urgent: b.urgent})
+		left, err := holding(b.api).Drainer.DrainRound(b.t.Context(), live.Drain{Node: live.NodeID{Name: name}, Options: b.options, MaxWait: b.maxWait})
 		if b.must(err); b.evicted == (left.Waits != "") {
 			b.t.Fatalf("a pod is evicted: %t, and the drain waits for %q", b.evicted, left.Waits)
 		}
@@ -136,10 +137,12 @@ func TestNodeLeavesLoadBalancersBeforeItsDrain(t *testing.T) {
 		"the other is new": {
 			func(b *balanced) { b.other.Status.Conditions[0].LastTransitionTime = metav1.Now() }, true, balancerJoinTime + balancerLeaveTime,
 		},
-		"a spot notice":                       {func(b *balanced) { b.urgent = true }, true, balancerLeaveTime},
-		"a spot notice, and the other is new": {set: func(b *balanced) { b.urgent, b.other.Status.Conditions[0].LastTransitionTime = true, metav1.Now() }},
-		"local traffic to its pod alone":      {set: servedOnlyBy("n")},
-		"local traffic to both":               {servedOnlyBy("n", "other"), true, balancerLeaveTime},
+		"little time": {func(b *balanced) { b.maxWait = 5 * time.Second }, true, 5 * time.Second},
+		"little time, and the other is new": {set: func(b *balanced) {
+			b.maxWait, b.other.Status.Conditions[0].LastTransitionTime = time.Minute, metav1.Now()
+		}},
+		"local traffic to its pod alone": {set: servedOnlyBy("n")},
+		"local traffic to both":          {servedOnlyBy("n", "other"), true, balancerLeaveTime},
 	} {
 		withBalancer(t, name, tc.set, func(b *balanced) {
 			b.hold("n")
@@ -187,6 +190,15 @@ func TestNodeReturnsToLoadBalancers(t *testing.T) {
 			b.t.Error("the end of a hold has put it back")
 		}
 	})
+	withBalancer(t, "when the other fails during its drain", nil, func(b *balanced) {
+		b.hold("n")
+		b.drain("n")
+		_, err := b.api.CoreV1().Nodes().Update(b.t.Context(), nodeNamed("other", corev1.ConditionUnknown), metav1.UpdateOptions{})
+		b.must(err)
+		if waited := b.drain("n"); waited > 0 || b.label() != "none" {
+			b.t.Errorf("evictions go on after %s with the label %q", waited, b.label())
+		}
+	})
 	withBalancer(t, "before the next one leaves", nil, func(b *balanced) {
 		b.hold("n")
 		b.drain("n")
@@ -205,6 +217,7 @@ func TestLoadBalancersCannotBeRead(t *testing.T) {
 		evicted bool
 	}{
 		"no right":    {answer: apierrors.NewForbidden(corev1.Resource("services"), "", errCannot), evicted: true},
+		"no such API": {answer: apierrors.NewNotFound(corev1.Resource("services"), ""), evicted: true},
 		"no answer":   {answer: apierrors.NewServiceUnavailable("starting"), kind: fault.Unavailable},
 		"no selector": {answer: apierrors.NewBadRequest("field label not supported: spec.type")},
 	} {

@@ -127,7 +127,8 @@ func heldBy(op string, n *corev1.Node) (*hold, error) {
 	var out hold
 	if err := json.Unmarshal([]byte(text), &out); err != nil || out.Holder == "" {
 		return nil, fault.New(fault.Invalid, op, "its annotation %s cannot be read, so the settings before the upgrade are not known; "+
-			"uncordon the node if it should run pods, and remove the annotation", AnnotationHeld)
+			"uncordon the node if it should run pods, and remove the annotation, and the label %s if its value begins with %s",
+			AnnotationHeld, corev1.LabelNodeExcludeBalancers, excludedPrefix)
 	}
 	return &out, nil
 }

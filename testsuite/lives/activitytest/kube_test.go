@@ -137,16 +137,19 @@ func TestDrainReturnsEarly(t *testing.T) {
 	}
 }
 
-func TestDrainIsUrgentAsItsInputSays(t *testing.T) {
+// Load balancers get half of the time of a drain, and less after a spot notice.
+func TestDrainLimitsItsWait(t *testing.T) {
 	recorded.test(t, func(c *scene) {
-		var urgent []bool
+		var most time.Duration
 		rounds(func(d live.Drain) (live.DrainState, error) {
-			urgent = append(urgent, d.Urgent)
-			return live.DrainState{}, nil
+			most = d.MaxWait
+			return live.DrainState{Waits: "load balancers stop"}, nil
 		})(c)
-		act(c, c.DrainNode, kubeact.DrainNodeInput{Kube: ofCluster, Name: "n"})
-		act(c, c.DrainNode, kubeact.DrainNodeInput{Kube: ofCluster, Name: "n", Urgent: true})
-		c.want(!urgent[0] && urgent[len(urgent)-1], urgent)
+		begun := time.Now()
+		act(c, c.DrainNode, kubeact.DrainNodeInput{Kube: ofCluster, Name: "n"}, notYet())
+		c.want(most > 30*time.Second && most < time.Since(begun), most, time.Since(begun))
+		act(c, c.DrainNode, kubeact.DrainNodeInput{Kube: ofCluster, Name: "n", Urgent: true}, notYet())
+		c.want(most == 30*time.Second, most)
 	})
 }
 

@@ -13,8 +13,8 @@ type Drain struct {
 	ID string
 	// Final says that the machine is deleted next, which ends whatever still runs on it.
 	Final bool
-	// Urgent says that the machine may end by itself at any moment, as after a spot notice.
-	Urgent  bool
+	// MaxWait limits how long load balancers may hold up the evictions; 0 for no limit.
+	MaxWait time.Duration
 	Options cluster.DrainOptions
 }
 
