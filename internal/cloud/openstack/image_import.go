@@ -32,7 +32,9 @@ func (s *images) createImage(ctx context.Context, req cloud.EnsureImageRequest, 
 		return glanceImages.create(ctx, s.client, spec.Name, object{
 			"name": spec.Name, "disk_format": format, "container_format": "bare", "visibility": "private", "tags": []string{userTag(req.User)},
 			"architecture": map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[spec.Arch], "os_type": "linux",
-			"ichor_image": spec.Name, "ichor_url": from, "ichor_schematic": spec.Schematic, "ichor_version": spec.Version,
+			// Without the channel that this gives a server, Talos with the extension qemu-guest-agent never ends its boot. An upgrade can add that.
+			"hw_qemu_guest_agent": "yes",
+			"ichor_image":         spec.Name, "ichor_url": from, "ichor_schematic": spec.Schematic, "ichor_version": spec.Version,
 		}, sendBy)
 	}
 	if found.ImageFormat == formatRaw {
