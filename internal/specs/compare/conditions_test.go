@@ -104,7 +104,9 @@ func TestVolumeOnAFullSystemDisk(t *testing.T) {
 		sets = append(sets, machineconfig.PatchSet{Role: cluster.RoleWorker, Group: "web", Patches: []cluster.Patch{{Field: field, Body: []byte(patch)}}})
 	}
 	found, err := machineconfig.ValidatePatches("demo", rec.Spec, sets)
-	if w := found.Warnings; err != nil || len(found.Problems) > 0 || len(w) != 1 || !strings.HasPrefix(w[0].String(), "full: UserVolumeConfig a gets no") {
+	w := fmt.Sprint(found.Warnings)
+	if err != nil || len(found.Problems) > 0 || len(found.Warnings) != 2 || !strings.Contains(w, "full: UserVolumeConfig a gets no") ||
+		!strings.Contains(w, "other: UserVolumeConfig a needs a second disk") {
 		t.Errorf("%+v, %v", found, err)
 	}
 }

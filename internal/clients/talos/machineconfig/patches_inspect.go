@@ -94,6 +94,7 @@ func (n *inspection) all() {
 		n.disk()
 	}
 	n.partitions()
+	n.dataDisks()
 	n.ranges()
 	n.ports()
 	n.files()
