@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -15,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
@@ -101,6 +103,7 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 	if !ok {
 		return out, d.addFaults(ctx, rec, in.Members, &out)
 	}
+	out.Differences = append(out.Differences, d.volumeDrift(ctx, bundle, in.Members, machines)...)
 	left := func() []string { return d.leftEtcd(ctx, rec, bundle) }
 	err = (&networkComparison{infra: infra, rec: rec, out: &out, leftEtcd: left}).run(ctx, in.ControlPlanes)
 	return out, err
@@ -121,6 +124,34 @@ func (d *Drift) addFaults(ctx context.Context, rec cluster.Record, members []dri
 		}
 	}
 	return err
+}
+
+// volumeDrift returns the volumes that nodes of a cloud cannot use. The comparison of nodes names those that do not answer.
+func (d *Drift) volumeDrift(ctx context.Context, bundle secrets.Value, members []driftplan.GroupMachine, machines []cloud.Machine) []driftplan.Difference {
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout) // silent nodes must leave time for the network, which may be their cure
+	defer cancel()
+	found := make([][]driftplan.Difference, len(members))
+	_ = attempt.Each(members, func(i int, m driftplan.GroupMachine) error {
+		at := slices.IndexFunc(machines, func(c cloud.Machine) bool { return c.Ref.ID == m.ID && c.State == cloud.MachineRunning })
+		if !m.Joined || at < 0 || ctx.Err() != nil {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, attempt.NodeTimeout)
+		defer cancel()
+		node := health.Talos{Node: m.Name, MachineID: m.ID, Address: machines[at].Address()}
+		var err error
+		if node.NodeHealth, err = d.Machines.Health(ctx, bundle, node.Address); err != nil {
+			return err
+		}
+		faults, _ := node.Faults(time.Time{})
+		for _, f := range faults {
+			if f.Volume != "" {
+				found[i] = append(found[i], poolplan.FaultDrift(f))
+			}
+		}
+		return nil
+	})
+	return slices.Concat(found...)
 }
 
 // shown returns what a cloud shows of a machine. A pool only repeats the zone that a group has asked for, or that an import has assumed.

@@ -161,6 +161,7 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 	if err != nil {
 		return out, err
 	}
+	explained := 0
 	for i := range out.list {
 		if t := &out.list[i]; t.lost == fault.NoAnswer {
 			m, exists, err := have.Machine(ctx, t.Node.MachineID)
@@ -179,10 +180,17 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 				t.lost, t.says = fault.Yes, "the cloud reports that the machine of "+t.Node.Name+" is stopped"
 			case fault.Is(errs[i], fault.Unauthorized):
 				return out, errs[i]
+			case m.State == cloud.MachineFailed || m.State == cloud.MachineUnknown: // no proof that it is off
+				says := strings.TrimSuffix(m.Reported(), ".")
+				out.hint += fmt.Sprintf("Of %s, %s; it may still run, so first %s. ", t.Node.Name, says, remedy.RebootMachine())
+				explained++
 			}
 		}
 	}
-	out.hint, out.stop = e.firewallHint(rec, have.provider.Capabilities().Firewall, out.silent()), stopText(rec)
+	if len(out.silent()) > explained {
+		out.hint += e.firewallHint(rec, have.provider.Capabilities().Firewall, out.silent())
+	}
+	out.hint, out.stop = strings.TrimSuffix(out.hint, ". "), stopText(rec)
 	return out, nil
 }
 

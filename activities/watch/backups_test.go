@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -26,7 +27,7 @@ func TestSeeBackupsWithoutTheStore(t *testing.T) {
 	} {
 		got, err := fixture.Act(t, func(ctx context.Context, in WatchNodesInput) (*cluster.StoppedBackups, error) {
 			return w.seeBackups(ctx, in), nil
-		}, WatchNodesInput{Cluster: fixture.Ref, Etcd: tc.etcd, Known: NodesSeen{Backups: tc.known}})
+		}, WatchNodesInput{Cluster: fixture.Ref, Etcd: tc.etcd, Known: NodesSeen{Observations: health.Observations{Backups: tc.known}}})
 		if diff := cmp.Diff(tc.want, got); err != nil || diff != "" {
 			t.Errorf("%s: %v (-want +got):\n%s", name, err, diff)
 		}

@@ -1,48 +1,162 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
+	"time"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
-	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/health"
 )
 
-// mostFaults limits those of a group, since its history has them at each read.
-const mostFaults = 10
+const (
+	// mostFaults limits those of a group, since its history has them at each read.
+	mostFaults = 10
+	// nodesPerTurn limits the nodes of a group whose Talos is read in one turn of etcd. Each needs a connection.
+	nodesPerTurn = 32
+	// silenceLimit is longer than the Node object of a dead machine stays Ready (node-monitor-grace-period), and than a reboot.
+	silenceLimit = 2 * time.Minute
+)
 
-// seeFaults returns the faults of a pool's machines. All are read as often as etcd, and those with a fault each time. One that is down or
-// does not answer keeps the known ones.
-func (w *Watch) seeFaults(ctx context.Context, in WatchNodesInput, down []string) (out []live.MachineFault) {
-	if !in.Cloud.HasPool() {
-		return nil
+// faultReader finds what the Node objects of a group do not show.
+type faultReader struct{ *Watch }
+
+// watched is a node with what is known of it.
+type watched struct {
+	health.Talos
+	hardware []live.MachineFault
+	// bootID is that of its Node object, if that is Ready.
+	bootID              string
+	down, due, isUnread bool
+}
+
+// seeFaults returns the observations of a read with the faults of its nodes. They are read as often as etcd, those of a large group in turns,
+// and those with a fault each time. One that is down or does not answer keeps the known ones. objects is nil if Kubernetes is silent.
+func (w faultReader) seeFaults(ctx context.Context, in WatchNodesInput, objects []live.KubeNode, seen NodesSeen) health.Observations {
+	out := seen.Observations
+	if in.Addresses == nil {
+		out.Faults = in.Known.Faults
+		return out
 	}
-	known := map[string][]live.MachineFault{}
+	nodes := w.watchedNodes(ctx, in, objects)
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	defer cancel()
+	_ = attempt.Each([]func(context.Context, WatchNodesInput, []*watched){w.readHardware, w.readTalos},
+		func(_ int, read func(context.Context, WatchNodesInput, []*watched)) error {
+			read(ctx, in, nodes)
+			return nil // no answer is a result
+		})
+	out.Faults, out.Unread, out.Opened = nil, nil, nil
+	for _, n := range nodes {
+		all := slices.Concat(n.hardware, n.Known)
+		room := min(len(all), mostFaults-len(out.Faults))
+		if out.Faults = append(out.Faults, all[:room]...); n.isUnread || room < len(all) {
+			out.Unread = append(out.Unread, n.Node)
+		}
+		for _, id := range n.Opened {
+			out.Opened = append(out.Opened, n.MachineID+"/"+id)
+		}
+	}
+	slices.Sort(out.Opened)
+	return out
+}
+
+// watchedNodes returns them by name.
+func (w faultReader) watchedNodes(ctx context.Context, in WatchNodesInput, objects []live.KubeNode) []*watched {
+	byName := map[string]live.KubeNode{}
+	for _, o := range objects {
+		byName[o.Name] = o
+	}
+	turns := (len(in.Nodes) + nodesPerTurn - 1) / nodesPerTurn
+	turn := int(cmp.Or(in.at, time.Now()).UnixNano() / int64(max(nodesPerEtcd*w.Timing.Nodes, time.Second)) % int64(max(turns, 1)))
+	out := make([]*watched, len(in.Nodes))
+	for i, address := range in.Addresses {
+		n := &watched{Talos: health.Talos{Address: address, Pool: in.Cloud.HasPool()}}
+		n.Node, n.MachineID = in.identity(i)
+		n.recall(in)
+		o := byName[n.Node]
+		if n.down = objects != nil && !o.Ready; o.Ready {
+			n.bootID = o.BootID
+		}
+		n.due = in.isEtcdsTurn(ctx) && i%turns == turn || len(n.Known)+len(n.hardware) > 0 || n.isUnread && turns == 1
+		if n.down || n.isUnread {
+			w.silent.Delete(n.key(in))
+		}
+		out[i] = n
+	}
+	slices.SortFunc(out, func(a, b *watched) int { return strings.Compare(a.Node, b.Node) })
+	return out
+}
+
+func (n *watched) key(in WatchNodesInput) string { return in.Cluster.UID + "/" + n.MachineID }
+
+// recall adds what the previous result has of the node.
+func (n *watched) recall(in WatchNodesInput) {
 	for _, f := range in.Known.Faults {
-		known[f.Node] = append(known[f.Node], f)
+		switch {
+		case f.MachineID != n.MachineID:
+		case f.OfHardware():
+			n.hardware = append(n.hardware, f)
+		default:
+			n.Known = append(n.Known, f)
+		}
 	}
+	for _, volume := range in.Known.Opened {
+		if id, ok := strings.CutPrefix(volume, n.MachineID+"/"); ok {
+			n.Opened = append(n.Opened, id)
+		}
+	}
+	_, n.isUnread = slices.BinarySearch(in.Known.Unread, n.Node)
+}
+
+// readHardware compares the machines of a pool with their entries.
+func (w faultReader) readHardware(ctx context.Context, in WatchNodesInput, nodes []*watched) {
 	var due []string
-	for _, short := range in.Nodes {
-		for _, name := range []string{short, in.Prefix + short} {
-			if (in.isEtcdsTurn(ctx) || known[name] != nil) && !slices.Contains(down, short) {
-				due = append(due, name)
-			}
+	for _, n := range nodes {
+		if n.Pool && n.due && !n.down {
+			due = append(due, n.Node)
 		}
 	}
-	if len(due) > 0 {
-		ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	if len(due) == 0 {
+		return
+	}
+	found, _ := cloudact.MachineFaults(ctx, w.Clouds, in.Cloud, in.Cluster, due) // an error is no answer
+	for _, n := range nodes {
+		if faults, answered := found[n.Node]; answered {
+			n.hardware = slices.DeleteFunc(faults, func(f live.MachineFault) bool { return !f.OfHardware() })
+		}
+	}
+}
+
+// readTalos reads the nodes that are Ready. An answer counts only if it is of the boot that has reported that: another node may have got the address.
+func (w faultReader) readTalos(ctx context.Context, in WatchNodesInput, nodes []*watched) {
+	due := slices.DeleteFunc(slices.Clone(nodes), func(n *watched) bool { return !n.due || n.bootID == "" || n.Address == "" })
+	if len(due) == 0 {
+		return
+	}
+	_, bundle, err := activities.OpenCluster(ctx, w.Kube.Store, in.Cluster)
+	if err != nil {
+		return
+	}
+	_ = attempt.Each(due, func(_ int, n *watched) (err error) {
+		ctx, cancel := context.WithTimeout(ctx, attempt.NodeTimeout)
 		defer cancel()
-		found, _ := cloudact.MachineFaults(ctx, w.Clouds, in.Cloud, in.Cluster, due) // an error is no answer
-		for name, faults := range found {
-			known[name] = slices.DeleteFunc(faults, func(f live.MachineFault) bool { return f.Kind == live.FaultNoDisk })
+		if n.NodeHealth, err = w.Kube.Machines.Health(ctx, bundle, n.Address); err == nil && n.BootID == n.bootID {
+			w.silent.Delete(n.key(in))
+			n.Known, n.Opened = n.Faults(time.Now())
+			n.isUnread = false
+			return nil
 		}
-	}
-	for _, name := range plan.SortedKeys(known) {
-		if len(known[name]) > 0 && in.watches(name) {
-			out = append(out, known[name]...)
+		// The monitor may run on another worker.
+		if n.isUnread = n.isUnread || in.First != nil && slices.Contains(in.First.Seen.Unread, n.Node); !n.isUnread {
+			since, _ := w.silent.LoadOrStore(n.key(in), time.Now())
+			n.isUnread = time.Since(since.(time.Time)) >= silenceLimit
 		}
-	}
-	return out[:min(len(out), mostFaults)]
+		return nil // no answer is a result
+	})
 }

@@ -35,6 +35,8 @@ type InspectGroupResult struct {
 	Missing []string `json:"missing,omitempty"`
 	// Stopped are ids of members whose machine is not running.
 	Stopped []string `json:"stopped,omitempty"`
+	// Reported are the members of whose machines the cloud has more to say. Those that are not stopped are judged by their nodes.
+	Reported []ReportedState `json:"reported,omitempty"`
 	// NotReady are ids of members that were ready and whose node is not ready or absent.
 	NotReady []string `json:"notReady,omitempty"`
 	// Moved are the members whose addresses differ from the known ones.
@@ -51,9 +53,16 @@ type InspectGroupResult struct {
 	Observed *Observed `json:"observed,omitempty"`
 }
 
+// ReportedState is the state of a member's machine, with the cloud's own words for it.
+type ReportedState struct {
+	ID    string             `json:"id"`
+	State cloud.MachineState `json:"state"`
+	Note  string             `json:"note"`
+}
+
 // Agrees reports whether the machines and their nodes were read, and are as known.
 func (r InspectGroupResult) Agrees() bool {
-	return r.Unseen == "" && len(r.Missing)+len(r.Stopped)+len(r.NotReady)+len(r.Moved)+len(r.Duplicates)+len(r.Unknown) == 0
+	return r.Unseen == "" && len(r.Missing)+len(r.Stopped)+len(r.Reported)+len(r.NotReady)+len(r.Moved)+len(r.Duplicates)+len(r.Unknown) == 0
 }
 
 // InspectGroup compares the known members of a node group with the cloud and with Kubernetes,
@@ -97,13 +106,9 @@ func (w *Watch) inspect(ctx context.Context, in InspectGroupInput) (InspectGroup
 		}
 		known := cluster.NodeAddress{MachineID: f.ID, Name: f.Name, Address: f.Public, Private: f.Private}
 		out.Moved = append(out.Moved, cloud.Moved([]cluster.NodeAddress{known}, machines[at:at+1])...)
-		switch machines[at].State {
-		case cloud.MachineStopped, cloud.MachineFailed, cloud.MachineDeleting:
-			out.Stopped = append(out.Stopped, f.ID)
-		case cloud.MachineRunning:
-			f.ProviderID = machines[at].ProviderID
+		if out.noteState(machines[at]) {
+			f.ProviderID, f.State = machines[at].ProviderID, machines[at].State
 			running = append(running, f)
-		case cloud.MachineCreating, cloud.MachineUnknown: // the next comparison decides
 		}
 	}
 	if len(out.Missing) > 0 {
@@ -126,6 +131,23 @@ func (w *Watch) inspect(ctx context.Context, in InspectGroupInput) (InspectGroup
 		r.Retag(ctx, in.Owner)
 	}
 	return out, nil
+}
+
+// noteState adds the state of a member's machine, and reports whether that may run.
+func (r *InspectGroupResult) noteState(m cloud.Machine) (mayRun bool) {
+	switch m.State {
+	case cloud.MachineRunning:
+		return true
+	case cloud.MachineCreating: // the next comparison decides
+	case cloud.MachineStopped, cloud.MachineDeleting:
+		if r.Stopped = append(r.Stopped, m.Ref.ID); m.Note != "" {
+			r.Reported = append(r.Reported, ReportedState{m.Ref.ID, cloud.MachineStopped, m.Note})
+		}
+	case cloud.MachineFailed, cloud.MachineUnknown:
+		r.Reported = append(r.Reported, ReportedState{m.Ref.ID, m.State, m.Reported()})
+		return true
+	}
+	return false
 }
 
 // unmatched returns the machines of the group that are no known member's machine. A machine with
@@ -151,7 +173,12 @@ func (w *Watch) checkNodes(
 	ctx context.Context, target wire.KubeTarget, facts []wire.MemberFact, models Models,
 ) (notReady []string, observed *Observed, err error) {
 	if target.None || len(facts) == 0 {
-		return nil, nil, nil
+		for _, f := range facts {
+			if f.State == cloud.MachineFailed { // no node says that it works
+				notReady = append(notReady, f.ID)
+			}
+		}
+		return notReady, nil, nil
 	}
 	api, err := w.Kube.Open(ctx, target)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
@@ -43,7 +44,9 @@ type Watch struct {
 	MonitorSlots int
 	Observe      attempt.Observer
 
-	notReady attempt.Gauges
+	notReady, conditions attempt.Gauges
+	// silent has since when Talos has not answered on nodes that are Ready, by the uid of their cluster and their machine id.
+	silent sync.Map
 }
 
 // WatchGroupInput has the members of a node group as its workflow knows them. The activity
@@ -279,7 +282,7 @@ func updateMachines(ctx context.Context, p cloud.Provider, owner cloud.Owner, fa
 		facts[i].ProviderID, facts[i].Refusal = m.ProviderID, unlessDuplicated(m.Refusal, f, ms)
 		switch facts[i].Detail = ""; {
 		case m.State != cloud.MachineRunning:
-			facts[i].Detail = cmp.Or(unconnected, m.Note, "the cloud reports "+string(m.State))
+			facts[i].Detail = cmp.Or(unconnected, m.Reported())
 		case !f.Joined:
 			facts[i].Detail = unconnected
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 )
 
 // WatchNodesInput names nodes that have been ready.
@@ -24,6 +25,11 @@ type WatchNodesInput struct {
 	// Nodes are sorted names without the Prefix of generated names. The name of a machine of a pool is whole.
 	Prefix string   `json:"prefix,omitempty"`
 	Nodes  []string `json:"nodes"`
+	// Addresses are those of the Talos APIs of Nodes, in their order. Without them no faults are read, as in a standalone group.
+	Addresses []string `json:"addresses,omitempty"`
+	// Names and IDs are their whole names and machine ids. Both are nil if all names are generated, so that Nodes are the ids.
+	Names []string `json:"names,omitempty"`
+	IDs   []string `json:"ids,omitempty"`
 	// Spot has the cloud's ids of the machines of Nodes, in their order, in a group of spot machines. Cloud has them, or is a pool.
 	Spot  []string      `json:"spot,omitempty"`
 	Cloud cluster.Cloud `json:"cloud,omitzero"`
@@ -35,6 +41,8 @@ type WatchNodesInput struct {
 	First *MonitorReport `json:"first,omitempty"`
 	// read is the number of a read by the monitor, which stands for that of the attempt.
 	read int32
+	// at chooses the nodes of a large group whose Talos is read, so that a second read has the same. Zero means now.
+	at time.Time
 }
 
 // MonitorReport is a read of the monitor that differs from what the group knows. Its Number says whether it has included etcd.
@@ -48,6 +56,14 @@ func (in WatchNodesInput) watches(node string) bool {
 	return slices.ContainsFunc(in.Nodes, func(name string) bool { return in.Prefix+name == node || name == node })
 }
 
+// identity returns the whole name and the machine id of one of Nodes.
+func (in WatchNodesInput) identity(i int) (name, id string) {
+	if in.IDs != nil {
+		return in.Names[i], in.IDs[i]
+	}
+	return in.Prefix + in.Nodes[i], in.Nodes[i]
+}
+
 // NodesSeen is the state of nodes.
 type NodesSeen struct {
 	// Down are the nodes that are not ready or absent, sorted.
@@ -58,18 +74,7 @@ type NodesSeen struct {
 	Store  string `json:"store,omitempty"`
 	// Receivers are those of the cluster's spec, for control planes. Their group keeps them for times without the store.
 	Receivers []cluster.Receiver `json:"receivers,omitempty"`
-	// Etcd are the problems of etcd, as far as it was read.
-	Etcd []live.EtcdProblem `json:"etcd,omitempty"`
-	// Leaderless are the components of Kubernetes that have no leader, for control planes.
-	Leaderless []string `json:"leaderless,omitempty"`
-	// LockedOut says that the nodes seem to refuse the worker, for control planes.
-	LockedOut bool `json:"lockedOut,omitempty"`
-	// Faults are the first of those of a pool's machines.
-	Faults []live.MachineFault `json:"faults,omitempty"`
-	// Database is the state of that of a cluster with kine, for control planes.
-	Database live.DatabaseHealth `json:"database,omitzero"`
-	// Backups says that etcd is not backed up any more.
-	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
+	health.Observations
 	// Ending are the nodes whose spot machine the cloud is about to end, sorted.
 	Ending []string `json:"ending,omitempty"`
 	// Holds are the first of the nodes that ended workflows have left held, sorted.
@@ -83,21 +88,12 @@ type NodesSeen struct {
 
 func (s NodesSeen) same(o NodesSeen) bool {
 	return s.Silent == o.Silent && (s.Store == "") == (o.Store == "") && slices.Equal(s.Receivers, o.Receivers) &&
-		(s.Backups == nil) == (o.Backups == nil) && s.Backups.Missing() == o.Backups.Missing() && sameHealth(s.Database, o.Database) &&
-		slices.EqualFunc(s.Faults, o.Faults, live.MachineFault.Same) && s.LockedOut == o.LockedOut &&
-		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd) && slices.Equal(s.Holds, o.Holds) && slices.Equal(s.Leaderless, o.Leaderless))
-}
-
-// sameHealth ignores the text of the error, which may differ each time, unless it names the session to end.
-func sameHealth(a, b live.DatabaseHealth) bool {
-	return a.Address == b.Address && a.Fault == b.Fault && a.Replica.Fault == b.Replica.Fault &&
-		a.WentBack.Equal(b.WentBack) && a.CAExpires.Equal(b.CAExpires) && slices.Equal(a.Risks, b.Risks) &&
-		slices.Equal(a.NotServing, b.NotServing) && slices.Equal(a.Behind, b.Behind) && (a.Fault != live.DatabaseBlocked || a.Error == b.Error)
+		s.Same(o.Observations) && (s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Holds, o.Holds))
 }
 
 // WatchNodes returns the state of nodes if it differs from the known one. Otherwise the attempt ends with NotYet, unless the input
 // asks for one read only. It reads Kubernetes, the etcd and the leaders of control planes, the age of backups, the database of a cluster with kine,
-// the faults of a pool's machines, and which spot machines the cloud is about to end.
+// the faults of machines, and which spot machines the cloud is about to end.
 func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
 	defer attempt.Heartbeat(ctx, "reading the state of nodes")()
 	if ending := w.endingNodes(ctx, in); len(ending) > len(in.Known.Ending) {
@@ -109,11 +105,11 @@ func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, 
 	if first != nil && time.Since(first.At) > readTimeout { // the nodes may have been ready in between
 		first = nil
 	}
-	if first != nil {
+	if in.at = time.Now(); first != nil {
 		if err := w.awaitSecondRead(ctx, first.At); err != nil {
 			return NodesSeen{}, err
 		}
-		in.read = first.Number
+		in.read, in.at = first.Number, first.At
 	}
 	seen, err := w.seeNodes(ctx, in)
 	if err == nil && first != nil && seen.same(in.Known) && !in.isEtcdsTurn(ctx) {
@@ -176,7 +172,13 @@ func (w *Watch) openNodes(ctx context.Context, in WatchNodesInput) (activities.K
 	return api, rec.Spec.Notify, nil
 }
 
-func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
+// seeNodes reads everything once, and reports the metrics.
+func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (out NodesSeen, err error) {
+	defer func() {
+		if err == nil {
+			reportConditions(ctx, w, in, out)
+		}
+	}()
 	unread := in.Known
 	unread.Silent, unread.Store = true, ""
 	api, receivers, err := w.openNodes(ctx, in)
@@ -202,7 +204,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 		unread.Receivers, unread.Backups, unread.Database = receivers, w.seeBackups(ctx, in), w.seeDatabase(ctx, in, true)
 		unread.LockedOut = w.seeLockOut(ctx, in, true)
 		if in.Etcd { // a control plane's fault may be the cause
-			unread.Faults = w.seeFaults(ctx, in, nil)
+			unread.Observations = faultReader{w}.seeFaults(ctx, in, nil, unread)
 		}
 		return unread, nil // Silent reports the error
 	}
@@ -210,7 +212,8 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 	for _, n := range nodes {
 		ready[n.Name] = n.Ready
 	}
-	out := NodesSeen{Etcd: w.seeEtcd(ctx, in), Backups: w.seeBackups(ctx, in), Ending: in.Known.Ending, Holds: w.seeHolds(ctx, in, nodes), Receivers: receivers}
+	out.Etcd, out.Backups, out.Ending = w.seeEtcd(ctx, in), w.seeBackups(ctx, in), in.Known.Ending
+	out.Holds, out.Receivers = w.seeHolds(ctx, in, nodes), receivers
 	out.Database, out.LockedOut = w.seeDatabase(ctx, in, false), w.seeLockOut(ctx, in, false)
 	out.Leaderless = w.seeLeaders(ctx, in, api, out)
 	for _, name := range in.Nodes {
@@ -218,7 +221,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 			out.Down = append(out.Down, name)
 		}
 	}
-	out.Faults = w.seeFaults(ctx, in, out.Down)
+	out.Observations = faultReader{w}.seeFaults(ctx, in, nodes, out)
 	tags := map[string]string{"cluster": in.Cluster.Name, "group": in.Group}
 	w.notReady.Report(ctx, MetricNodesNotReady, tags, float64(len(out.Down)), 4*w.Timing.Nodes)
 	return out, nil
@@ -229,3 +232,32 @@ const activityWatchNodes = "WatchNodes"
 
 // MetricNodesNotReady is the gauge of nodes that were ready and are not, by cluster and group.
 const MetricNodesNotReady = "ichor_nodes_not_ready"
+
+// MetricCondition is the gauge of the conditions of a group that are not True, by cluster, group, type, status and reason.
+const MetricCondition = "ichor_condition"
+
+// reportConditions reports those that a read shows. Only what is wrong has a series, and that returns to 0 when it is not reported again.
+func reportConditions(ctx context.Context, w *Watch, in WatchNodesInput, seen NodesSeen) {
+	g := health.Group{
+		Cluster: in.Cluster.Name, Name: in.Group, ControlPlanes: in.Etcd, Pool: in.Cloud.HasPool(), Foreign: in.Addresses == nil,
+		Observations: seen.Observations, Store: seen.Store,
+	}
+	if seen.Silent {
+		g.Silent = time.Now()
+	}
+	for i, short := range in.Nodes {
+		var n health.Node
+		n.Name, _ = in.identity(i)
+		if slices.Contains(seen.Down, short) {
+			n.NotReady = time.Now()
+		}
+		g.Nodes = append(g.Nodes, n)
+	}
+	g.Members = g.Nodes
+	for _, c := range health.OfGroup(g).ByType() {
+		if c.Status != health.True {
+			tags := map[string]string{"cluster": g.Cluster, "group": g.Name, "type": string(c.Type), "status": string(c.Status), "reason": string(c.Reason)}
+			w.conditions.Report(ctx, MetricCondition, tags, 1, 2*w.Timing.Nodes+readTimeout)
+		}
+	}
+}

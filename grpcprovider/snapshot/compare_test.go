@@ -17,6 +17,7 @@ import (
 func TestSameMemberSeesEveryField(t *testing.T) {
 	// The autoscaler is not shown these fields.
 	unseen := map[string]bool{
+		"CloudNote": true, "Conditions": true,
 		"For": true, "ReplaceFailed": true, "Origin": true, "Replaces": true, "Lease": true, "Group": true, "Role": true,
 		"Since": true, "CloudState": true, "NotReady": true, "Address": true, "Private": true, "CreatedWith": true, "Lost": true,
 		"KeptForVolumes": true, "Adopted": true, "Survivor": true, "BootNote": true, "Silent": true, "Overdue": true, "NoRestart": true, "Deadline": true,
@@ -40,7 +41,7 @@ func TestSameMemberSeesEveryField(t *testing.T) {
 			case reflect.Int:
 				f.SetInt(f.Int() + 1)
 			case reflect.Slice:
-				f.Set(reflect.Append(f, reflect.ValueOf("another")))
+				f.Set(reflect.Append(f, reflect.Zero(f.Type().Elem())))
 			case reflect.Pointer:
 				f.Set(reflect.New(f.Type().Elem()))
 			case reflect.Struct:

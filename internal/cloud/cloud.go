@@ -8,6 +8,7 @@
 package cloud
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -216,6 +217,9 @@ type Machine struct {
 	// Details are for comparisons within an activity. They stay out of histories, which hold lists of hundreds of machines.
 	Details MachineDetails `json:"-"`
 }
+
+// Reported words the state of a machine, in the cloud's own terms if the provider has kept them.
+func (m Machine) Reported() string { return cmp.Or(m.Note, "the cloud reports "+string(m.State)) }
 
 // MachineDetails are further settings of a machine, as the cloud shows them. A provider may leave them out.
 type MachineDetails struct {

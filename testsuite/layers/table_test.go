@@ -70,6 +70,7 @@ var (
 // shared are the packages below the activities of a system.
 var shared = join(contract, []string{
 	"activities", "activities/attempt", "activities/reach", "activities/wire", "internal/model/preset", "internal/model/gitops", "internal/model/preview",
+	"internal/model/health",
 })
 
 // acts are the packages below the activities of a feature.
@@ -84,7 +85,7 @@ var anyActivity = []string{module + "/activities/attempt"}
 // decides are the packages below workflows.
 var decides = []string{
 	"activities/...", "internal/model/gitops", "internal/model/catalog", "internal/cloud", "internal/model/cluster/...", "internal/base/fault",
-	"internal/model/plan/...",
+	"internal/model/plan/...", "internal/model/health",
 }
 
 // table has the rules for imports. The test fails for a package of the product without a row.
@@ -109,8 +110,13 @@ var table = []layer{
 		only: std, never: systems,
 	},
 	{
+		path: "internal/model/health", may: []string{"internal/model/cluster/...", "internal/model/plan", "internal/model/plan/upgradeplan"},
+		only: std, never: systems,
+	},
+	{
 		path: "internal/model/plan/...",
-		may:  []string{"internal/model/plan/...", "internal/model/catalog", "internal/model/cluster/...", "internal/base/fault"}, only: std, never: systems,
+		may:  []string{"internal/model/plan/...", "internal/model/catalog", "internal/model/cluster/...", "internal/model/health", "internal/base/fault"},
+		only: std, never: systems,
 	},
 	{path: "internal/model/preview", may: []string{"internal/model/cluster/...", "internal/model/plan/..."}, only: std, never: systems},
 	{path: "internal/people/access", may: []string{"internal/model/cluster/...", "internal/base/fault"}, only: std, never: systems},
@@ -280,7 +286,7 @@ var table = []layer{
 		may: []string{
 			"internal/model/gitops", "internal/service/ops/...", "workflows/api", "internal/cloud", "internal/model/cluster/...", "internal/process/codec",
 			"internal/process/connect", "internal/base/fault", "internal/process/installation", "internal/model/catalog", "internal/model/plan/...",
-			"internal/model/preview", "internal/secrets/store", "internal/people/access",
+			"internal/model/preview", "internal/secrets/store", "internal/people/access", "internal/model/health",
 		},
 		not: []string{"os/user"},
 		never: []string{

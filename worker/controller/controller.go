@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/worker/adapter"
@@ -49,7 +50,9 @@ func Start(ctx context.Context, s Sources, temporal client.Client, runs source.L
 	if s.watch == nil {
 		return func() {}
 	}
-	r := &reconciler{sources: s, runs: runs, starter: temporal, progress: progressIn(temporal), queue: queue, log: log, now: time.Now}
+	r := &reconciler{
+		sources: s, runs: runs, starter: temporal, progress: progressIn(temporal), conditions: conditionsIn(temporal), queue: queue, log: log, now: time.Now,
+	}
 	var running sync.WaitGroup
 	running.Go(func() {
 		if err := s.watch(ctx, log, r.reconcile); err != nil {
@@ -72,5 +75,22 @@ func progressIn(temporal client.Client) func(context.Context, string) api.Progre
 			return api.Progress{}
 		}
 		return p
+	}
+}
+
+// conditionsIn returns a function that asks the node groups of a cluster for their conditions. One whose reads have stopped has not answered.
+func conditionsIn(temporal client.Client) func(context.Context, cluster.Record) health.Conditions {
+	return func(ctx context.Context, rec cluster.Record) health.Conditions {
+		ctx, cancel := context.WithTimeout(ctx, progressTimeout)
+		defer cancel()
+		var groups []health.Conditions
+		for _, id := range rec.GroupWorkflows {
+			var s api.GroupStatus
+			if v, err := temporal.QueryWorkflow(ctx, id, "", api.QueryGroup); err == nil && v.Get(&s) == nil && s.Cluster == rec.Ref &&
+				!s.ReadTooOld(time.Now()) {
+				groups = append(groups, s.Conditions)
+			}
+		}
+		return health.OfCluster(groups, len(groups) == len(rec.GroupWorkflows))
 	}
 }

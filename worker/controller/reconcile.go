@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/process/connect"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -41,9 +42,11 @@ type reconciler struct {
 	runs     source.LifecycleRuns
 	starter  workflowStarter
 	progress func(ctx context.Context, clusterName string) api.Progress
-	queue    string
-	log      *slog.Logger
-	now      func() time.Time
+	// conditions returns those of a cluster that is recorded as ready.
+	conditions func(context.Context, cluster.Record) health.Conditions
+	queue      string
+	log        *slog.Logger
+	now        func() time.Time
 }
 
 // found is what is known of the cluster of an object.

@@ -13,7 +13,9 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -82,6 +84,11 @@ func (r *reconciler) report(ctx context.Context, o *kube.ClusterObject, is found
 		return nil
 	}
 	next.LastCheckTime = now
+	var ofHealth health.Conditions // it takes a query of each group, so it is read only when the status is written
+	if is.record.Phase == cluster.PhaseReady && is.source.Owns(is.record, is.FollowedCluster) {
+		ofHealth = r.conditions(ctx, is.record)
+	}
+	setHealth(&next, ofHealth, o, now)
 	if err := r.tell(ctx, o, v); err != nil {
 		return err
 	}
@@ -89,6 +96,22 @@ func (r *reconciler) report(ctx context.Context, o *kube.ClusterObject, is found
 		return err
 	}
 	return r.sources.api.SetStatus(ctx, o, next)
+}
+
+// setHealth replaces the conditions of health in a status.
+func setHealth(status *kube.ClusterStatus, all health.Conditions, o *kube.ClusterObject, now metav1.Time) {
+	status.Conditions = slices.DeleteFunc(status.Conditions, func(c metav1.Condition) bool {
+		return slices.Contains(health.Types, health.Type(c.Type)) && !all.Has(health.Type(c.Type))
+	})
+	for _, c := range all {
+		if c.Status != health.True {
+			c.Message += "; " + string(cmp.Or(c.Remedy, "for the remedy: "+remedy.Status(o.Name)))
+		}
+		meta.SetStatusCondition(&status.Conditions, metav1.Condition{
+			Type: string(c.Type), Status: metav1.ConditionStatus(c.Status), Reason: string(c.Reason), Message: c.Message,
+			ObservedGeneration: o.Generation, LastTransitionTime: metav1.NewTime(cmp.Or(c.Since, now.Time)),
+		})
+	}
 }
 
 // drifted says how the cluster of an object differs from its record, if that is known.

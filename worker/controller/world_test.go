@@ -30,6 +30,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/kube"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/worker/adapter"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -38,6 +39,9 @@ import (
 
 // objectWorld has a Kubernetes API with the object demo, the operations on its cluster, and a real store.
 type objectWorld struct {
+	// conditions are those of its cluster.
+	conditions health.Conditions
+
 	t       *testing.T
 	sources Sources
 	object  *kube.ClusterObject // nil if there is none
@@ -260,7 +264,8 @@ func (w *objectWorld) reconciler() *reconciler {
 		sources: w.sources, runs: w, starter: w, progress: func(context.Context, string) api.Progress {
 			return api.Progress{Steps: []api.StepStatus{{Name: "network", State: api.StepDone}, {Name: "machines", State: api.StepDoing, Detail: "1 of 2"}}}
 		},
-		log: slog.New(slog.DiscardHandler), now: func() time.Time { return w.now },
+		conditions: func(context.Context, cluster.Record) health.Conditions { return w.conditions },
+		log:        slog.New(slog.DiscardHandler), now: func() time.Time { return w.now },
 	}
 }
 

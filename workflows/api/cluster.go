@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -197,6 +198,10 @@ type MemberStatus struct {
 	ProviderID string             `json:"providerID,omitempty"`
 	// Note says what the machine waits for, or is the last error.
 	Note string `json:"note,omitempty"`
+	// CloudNote is what the cloud says of the machine of a node, if there is more to say than that it runs or is stopped.
+	CloudNote string `json:"cloudNote,omitempty"`
+	// Conditions are by type, for a node that has been ready. Only commands set them.
+	Conditions health.Conditions `json:"conditions,omitempty"`
 	// Deadline is the earliest time at which a machine without a ready node counts as failed. Only QueryGroup sets it.
 	Deadline time.Time `json:"deadline,omitzero"`
 	// BootNote says what was done about a new machine that did not answer, and why. Note begins with it until the node joins.

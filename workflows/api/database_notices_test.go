@@ -9,9 +9,11 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 )
 
 func TestNoticesInAnOutageOfTheDatabase(t *testing.T) {
+	const database, workers, silent = health.KeyDatabase, health.KeyWorkersDatabase, health.KeySilent
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	for name, tc := range map[string]struct {
 		store    string
@@ -19,18 +21,18 @@ func TestNoticesInAnOutageOfTheDatabase(t *testing.T) {
 		standing []string
 		want     []string
 	}{
-		"it explains the API and a node":      {want: []string{noticeDatabase}},
-		"it does not explain a stopped one":   {machine: cloud.MachineStopped, want: []string{"node a", noticeDatabase}},
-		"it does not end an earlier notice":   {standing: []string{"node a", noticeSilent}, want: []string{"node a", noticeSilent, noticeDatabase}},
-		"it began for the workers":            {standing: []string{noticeWorkersDatabase}, want: []string{noticeWorkersDatabase, noticeDatabase}},
-		"a lost store does not end it":        {store: "away", standing: []string{noticeDatabase}, want: []string{"store", noticeDatabase}},
-		"a lost store does not make it worse": {store: "away", standing: []string{"node a"}, want: []string{"node a", "store", noticeWorkersDatabase}},
+		"it explains the API and a node":      {want: []string{database}},
+		"it does not explain a stopped one":   {machine: cloud.MachineStopped, want: []string{"node a", database}},
+		"it does not end an earlier notice":   {standing: []string{"node a", silent}, want: []string{"node a", silent, database}},
+		"it began for the workers":            {standing: []string{workers}, want: []string{workers, database}},
+		"a lost store does not end it":        {store: "away", standing: []string{database}, want: []string{"store", database}},
+		"a lost store does not make it worse": {store: "away", standing: []string{"node a"}, want: []string{"node a", "store", workers}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := GroupStatus{
 				GroupFacts: GroupFacts{Role: cluster.RoleControlPlane}, Target: 1, Silent: at, Store: tc.store,
-				Database: live.DatabaseHealth{Address: "db:5432/kubernetes", Fault: live.DatabaseUnreachable},
-				Members:  []GroupMember{{MemberStatus: MemberStatus{Name: "a", Phase: MemberReady}}},
+				Observations: health.Observations{Database: live.DatabaseHealth{Address: "db:5432/kubernetes", Fault: live.DatabaseUnreachable}},
+				Members:      []GroupMember{{MemberStatus: MemberStatus{Name: "a", Phase: MemberReady}}},
 			}
 			s.Members[0].NotReady, s.Members[0].CloudState = at, tc.machine
 			var got []string

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,17 +8,15 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
-	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
 // IDs of the notices about node groups.
 const (
-	noticeGrowth = "growth"
-	noticeSilent = "silent"
 	// noticeNodes and noticeAllNodes are about nodes of a stand-alone group, the second about its failure as a whole.
 	noticeNodes    = "nodes"
 	noticeAllNodes = "all nodes"
@@ -31,20 +28,12 @@ func GroupNotices(s GroupStatus, standing []string, now time.Time) []cluster.Not
 	if s.Ending {
 		return nil
 	}
-	var out []cluster.Notice
-	name := s.Cluster.Name
-	if s.Blocked != "" {
-		out = append(out, cluster.Notice{
-			ID: "blocked", Type: cluster.NoticeGroupBlocked, What: fmt.Sprintf("node group %s is blocked: %s", s.Group, s.Blocked),
-			Impact: "It cannot create, repair or delete machines until it is resumed.", Do: remedy.ResumeGroup(name, s.Group),
-		})
+	seen := s.Observed(standing, now)
+	if !seen.ControlPlanes {
+		return slices.Concat(groupWaitNotices(s, standing), nodeNotices(s, standing), health.OfGroup(seen).Notices())
 	}
-	out = slices.Concat(out, groupWaitNotices(s, standing), FaultNotices(s))
-	if s.Role == cluster.RoleControlPlane {
-		return slices.Concat(out, planeNotices(s, standing), silenceNotices(s, standing), EtcdNotices(name, s.Etcd),
-			LeaderNotices(s), DatabaseNotices(s, standing), DatabaseWarnings(s), DatabaseRisks(s))
-	}
-	return append(append(out, nodeNotices(s, standing)...), growthNotices(s, slices.Contains(standing, noticeGrowth), now)...)
+	seen.Shortage = nil // planeNotices tell of each
+	return slices.Concat(groupWaitNotices(s, standing), planeNotices(s, seen), silenceNotices(seen), health.OfGroup(seen).Notices())
 }
 
 // nodeNotices tell of nodes of a stand-alone group that are not ready; RepairNodes looks after the others. That all are is news
@@ -116,47 +105,16 @@ func listed(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// growthNotices tell of a group that lacks machines and backs off, since it could not create them. The notice stands while it tries
-// again. A former back-off says nothing about machines that are requested later.
-func growthNotices(s GroupStatus, stands bool, now time.Time) []cluster.Notice {
-	if b := s.Backoff; b == nil || !s.LacksMachines() || !stands && !now.Before(b.Until) {
-		return nil
-	}
-	ready := 0
-	for _, m := range s.Members {
-		if m.Ready() {
-			ready++
-		}
-	}
-	what := "node group " + s.Group + " cannot create its machines"
-	if why := GrowthFailure(s); why != nil {
-		what += fmt.Sprintf(": %s (%s)", why.Message, why.Kind)
-	}
-	return []cluster.Notice{{
-		ID: noticeGrowth, Type: cluster.NoticeCannotGrow, What: what,
-		Impact: fmt.Sprintf("%d of %d nodes are ready. The group retries automatically.", ready, s.Target),
-		Do:     GrowthAdvice(s), Passing: true, Since: s.Backoff.Since,
-	}}
-}
-
-// StoreAdvice is the remedy for a store that the workers cannot read.
-var StoreAdvice = "give the workers access to their store again, then check it: " + remedy.Doctor()
-
 // planeNotices tell of control planes that are down.
-func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
+func planeNotices(s GroupStatus, seen health.Group) []cluster.Notice {
 	var out []cluster.Notice
-	name, ready := s.Cluster.Name, 0
-	for _, m := range s.Members {
-		if m.Ready() {
-			ready++
-		}
-	}
+	name, ready := s.Cluster.Name, s.ready()
 	means := "The other control planes keep the Kubernetes API running. Losing another one may take it down."
 	if ready < plan.Quorum(s.Target) {
 		means = "etcd may have lost quorum, in which case the Kubernetes API rejects writes."
 	}
 	for _, m := range s.Members {
-		if !m.Degraded() && m.Phase != MemberFailed || outageExplains(s, m, standing) {
+		if !m.Degraded() && m.Phase != MemberFailed || outageExplains(seen, m) {
 			continue
 		}
 		why := m.Note
@@ -175,81 +133,21 @@ func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
 	return out
 }
 
-// silenceNotices tell of a Kubernetes API or a store that does not answer.
-func silenceNotices(s GroupStatus, standing []string) []cluster.Notice {
-	var out []cluster.Notice
-	if s.Store != "" {
-		out = append(out, cluster.Notice{
-			ID: "store", Type: cluster.NoticeStore, What: "the workers cannot read the store: " + s.Store, Do: StoreAdvice, Passing: true,
-			Impact: "Pods keep running; backups, changes, node repair and node monitoring have stopped.",
-		})
-	}
-	// Without the store the API is not asked, which neither begins nor ends its silence.
-	if !s.Silent.IsZero() && (s.Store == "" && s.Database.Fault == "" || slices.Contains(standing, noticeSilent)) {
-		n := cluster.Notice{
-			ID: noticeSilent, Type: cluster.NoticeKubernetes, What: "the Kubernetes API is unreachable",
-			Impact: "Pods keep running; scheduling and node repair have stopped.", Do: cmp.Or(SilentAdvice(s), remedy.Status(s.Cluster.Name)), Passing: true,
-		}
-		if s.Database.Address == "" { // else API servers get their time to start after an outage of the database
-			n.Since = s.Silent
-		}
-		out = append(out, n)
-	}
-	return out
+// outageExplains reports whether a control plane is not ready without being known to be down.
+func outageExplains(g health.Group, m GroupMember) bool {
+	isNew := g.Database.Outage(g.KnownSilent()) && !slices.Contains(g.Alerted, "node "+m.Name)
+	return m.Degraded() && m.CloudState != cloud.MachineStopped && (slices.Contains(g.Database.NotServing, m.Name) || isNew)
 }
 
-// EtcdNotices tell of problems of a cluster's etcd.
-func EtcdNotices(name string, problems []live.EtcdProblem) []cluster.Notice {
-	var out []cluster.Notice
-	for _, p := range problems {
-		if p.Node != "" {
-			what := " is not a member of etcd"
-			if p.Learner {
-				what = " does not vote in etcd; a learner that takes more than ten minutes will not catch up"
-			}
-			out = append(out, cluster.Notice{
-				ID: "member " + p.Node, Type: cluster.NoticeEtcdMember, What: "control plane " + p.Node + what,
-				Impact: "etcd has one member less, so it tolerates fewer failures.", Do: remedy.ReplaceMember(name, p.Node), Passing: true,
-			})
-			continue
-		}
-		out = append(out, cluster.Notice{
-			ID: "alarm " + p.Alarm, Type: cluster.NoticeEtcdAlarm, What: "etcd has raised an alarm: " + p.Alarm,
-			Impact: "While an alarm is raised, etcd rejects writes.",
-			Do:     remedy.Remedy(p.Advice),
-		})
+// silenceNotices tell of a Kubernetes API that does not answer, unless its database explains that. Without the store the API is not asked,
+// which neither begins nor ends its silence.
+func silenceNotices(g health.Group) []cluster.Notice {
+	if g.Silent.IsZero() || (g.Store != "" || g.Database.Fault != "") && !slices.Contains(g.Alerted, health.KeySilent) {
+		return nil
 	}
-	return out
-}
-
-// LeaderNotices tell of a controller manager or a scheduler without a leader.
-func LeaderNotices(s GroupStatus) []cluster.Notice {
-	var out []cluster.Notice
-	for _, component := range s.Leaderless {
-		means := "Pods keep running, but failed ones are not replaced, and nodes that fail still count as Ready."
-		if component == upgradeplan.ComponentScheduler {
-			means = "Pods keep running, but new ones are not scheduled."
-		}
-		out = append(out, cluster.Notice{
-			ID: "leader " + component, Type: cluster.NoticeLeader, What: component + " has no leader", Impact: means, Passing: true,
-			Do: "the logs of its pods in kube-system have the cause; if that is a config patch, correct it, and commit it or run: " +
-				remedy.ApplyEdited(remedy.File),
-		})
+	c := g.Silence()
+	if g.Database.Address != "" { // API servers get their time to start after an outage of the database
+		c.Since = time.Time{}
 	}
-	return out
-}
-
-// FaultNotices tell of the faults of a pool's machines.
-func FaultNotices(s GroupStatus) (out []cluster.Notice) {
-	for _, f := range s.Faults {
-		means := cmp.Or(map[live.FaultKind]string{
-			live.FaultIdentity: "The node works, but Ichor cannot reset its machine.",
-			live.FaultVIP:      "The endpoint answers only while another control plane has that address.",
-		}[f.Kind], "The node is Ready, but its pods cannot use that volume.")
-		out = append(out, cluster.Notice{
-			ID: cmp.Or(f.Volume, "machine") + " of " + f.Node, Type: cluster.NoticeMachine, What: f.Node + ": " + f.What,
-			Impact: means, Do: f.Do, Passing: true,
-		})
-	}
-	return out
+	return []cluster.Notice{c.Notice(cluster.NoticeKubernetes, true)}
 }

@@ -9,8 +9,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 )
 
@@ -70,6 +72,9 @@ func TestGroupNotices(t *testing.T) {
 			"EtcdMemberMissing: control plane demo-2 is not a member of etcd → ichor replace demo demo-2",
 			"EtcdAlarm: etcd has raised an alarm: NOSPACE → free space",
 		}},
+		"a machine has failed, and works": {cluster.RoleControlPlane, func(s *GroupStatus) {
+			s.Members[0].CloudState, s.Members[0].CloudNote = cloud.MachineFailed, "the cloud reports ERROR"
+		}, []string{"MachineDegraded: demo-0: the cloud reports ERROR; its node is Ready → when the node can be spared, give it a hard reboot in the cloud"}},
 		"the Kubernetes API is silent": {cluster.RoleControlPlane, func(s *GroupStatus) { s.Silent = since }, []string{
 			"KubernetesSilent: the Kubernetes API is unreachable → ichor status demo",
 		}},
@@ -96,7 +101,7 @@ func TestGroupNotices(t *testing.T) {
 	}
 	s = noticedGroup(cluster.RoleWorker, 3)
 	s.Target, s.Backoff = 5, &BackoffStatus{Since: since, Until: since.Add(time.Minute)}
-	if n := GroupNotices(s, []string{noticeGrowth}, since.Add(time.Hour)); len(n) != 1 || n[0].ID != noticeGrowth {
+	if n := GroupNotices(s, []string{health.KeyShortage}, since.Add(time.Hour)); len(n) != 1 || n[0].ID != health.KeyShortage {
 		t.Errorf("the group tries again: %+v", n)
 	}
 	large := noticedGroup(cluster.RoleWorker, 20)

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 )
 
 // Signals that scale a node group. Each is also an update of the same name, which returns the result.
@@ -229,18 +230,9 @@ type GroupStatus struct {
 	Watched time.Time `json:"watched,omitzero"`
 	// PausedWatch unpauses an activity of those reads while a person has paused it in Temporal. The workflow cannot know that; commands add it.
 	PausedWatch remedy.Remedy `json:"pausedWatch,omitempty"`
-	// Backups says that the cluster is not backed up any more; only in the group of the control planes.
-	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
-	// Etcd are the problems of etcd; only in the group of the control planes.
-	Etcd []live.EtcdProblem `json:"etcd,omitempty"`
-	// Leaderless are the components of Kubernetes that have no leader; only in the group of the control planes.
-	Leaderless []string `json:"leaderless,omitempty"`
-	// LockedOut says that the nodes seem to refuse the worker; only in the group of the control planes.
-	LockedOut bool `json:"lockedOut,omitempty"`
-	// Faults are the first of those of a pool's machines.
-	Faults []live.MachineFault `json:"faults,omitempty"`
-	// Database is the state of that of a cluster with kine; only in the group of the control planes.
-	Database live.DatabaseHealth `json:"database,omitzero"`
+	health.Observations
+	// Conditions are by type. Commands add what they know of the age of the reads, and the conditions of the members.
+	Conditions health.Conditions `json:"conditions,omitempty"`
 	// Holds are the first of the nodes that ended workflows have left held, as they were at the time HoldsSeen and at each read since.
 	Holds     []live.LeftHold `json:"holds,omitempty"`
 	HoldsSeen time.Time       `json:"holdsSeen,omitzero"`

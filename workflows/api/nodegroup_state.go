@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
@@ -135,25 +136,17 @@ type GroupState struct {
 	Read time.Time `json:"read,omitzero"`
 	// APISeen is when the Kubernetes API first answered a group that started before it.
 	APISeen time.Time `json:"apiSeen,omitzero"`
-	// Silent is GroupStatus.Silent, and Etcd GroupStatus.Etcd.
-	Silent time.Time          `json:"silent,omitzero"`
-	Etcd   []live.EtcdProblem `json:"etcd,omitempty"`
-	// Leaderless is GroupStatus.Leaderless.
-	Leaderless []string `json:"leaderless,omitempty"`
-	// LockedOut is GroupStatus.LockedOut.
-	LockedOut bool `json:"lockedOut,omitempty"`
-	// Faults are those of the last read, for GroupStatus.Faults.
-	Faults []live.MachineFault `json:"faults,omitempty"`
-	// Database is GroupStatus.Database.
-	Database live.DatabaseHealth `json:"database,omitzero"`
+	// Silent is GroupStatus.Silent.
+	Silent time.Time `json:"silent,omitzero"`
+	// Observations are those of the last read. Conditions are kept for their times.
+	health.Observations
+	Conditions health.Conditions `json:"conditions,omitempty"`
 	// Store is GroupStatus.Store. Receivers are those that the cluster's spec had last; only the control planes' group knows them.
 	Store     string             `json:"store,omitempty"`
 	Receivers []cluster.Receiver `json:"receivers,omitempty"`
 	// Holds and HoldsSeen are those of GroupStatus.
 	Holds     []live.LeftHold `json:"holds,omitempty"`
 	HoldsSeen time.Time       `json:"holdsSeen,omitzero"`
-	// Backups says that the cluster is not backed up any more; only the control planes' group knows it.
-	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Notices are the ids of the notices that people got, or will get. BackupNoticeSent says that one about Backups is among them.
 	Notices          []string `json:"notices,omitempty"`
 	BackupNoticeSent bool     `json:"toldOfBackups,omitempty"`

@@ -2,11 +2,13 @@ package nodegroup
 
 import (
 	"slices"
+	"time"
 
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -21,7 +23,7 @@ type announcement struct {
 // publish publishes the notices of the group if there are others than before. The loop does not wait for that. A run that ends
 // meanwhile leaves it to the next one.
 func (a *announcement) publish(ctx workflow.Context) {
-	if a.publishing {
+	if a.noteConditions(workflow.Now(ctx)); a.publishing {
 		return
 	}
 	var now []cluster.Notice
@@ -32,7 +34,8 @@ func (a *announcement) publish(ctx workflow.Context) {
 	for _, n := range now {
 		ids = append(ids, n.ID)
 	}
-	same, stopped := slices.Equal(ids, a.state.Notices), a.state.Backups
+	slices.Sort(ids)
+	same, stopped := slices.Equal(ids, slices.Sorted(slices.Values(a.state.Notices))), a.state.Backups
 	news := (stopped != nil) != a.state.BackupNoticeSent
 	if same && !news || !runbook.Announces(ctx) {
 		return
@@ -55,6 +58,15 @@ func (a *announcement) publish(ctx workflow.Context) {
 		}
 		a.publishing, a.dirty = false, true
 	})
+}
+
+// noteConditions records when the conditions of the group change. The status of a large group is not made while nothing can be wrong.
+func (a *announcement) noteConditions(now time.Time) {
+	s := &a.state
+	if a.in.Role == cluster.RoleWorker && len(s.Conditions) > 0 && s.Conditions.AllTrue() && !hasProblem(a.group) && len(s.Unknown)+len(s.Unread) == 0 {
+		return
+	}
+	s.Conditions = health.OfGroup(a.status().Observed(s.Notices, now)).ByType().Following(s.Conditions, now)
 }
 
 // backupsUpdate tells that the cluster is not backed up any more, or that it is again. It has the subject of BackupCluster, which
@@ -87,5 +99,7 @@ func hasProblem(g *group) bool {
 	return g.Blocked != "" || g.state.Backoff != nil || !g.state.Silent.IsZero() || len(g.state.Etcd)+len(g.state.Leaderless)+len(g.state.Faults) > 0 ||
 		len(g.waits.Causes())+len(g.state.Notices) > 0 || hasDatabaseProblem(g) || g.state.LockedOut ||
 		!g.state.Database.WentBack.IsZero() || !g.state.Database.CAExpires.IsZero() || len(g.state.Database.Risks) > 0 ||
-		slices.ContainsFunc(g.state.Members, func(m *api.Member) bool { return m.Phase == api.MemberFailed || !m.NotReady.IsZero() })
+		slices.ContainsFunc(g.state.Members, func(m *api.Member) bool {
+			return m.Phase == api.MemberFailed || !m.NotReady.IsZero() || m.CloudNote != ""
+		})
 }

@@ -3,6 +3,7 @@ package nodegroup
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
@@ -112,20 +113,36 @@ func (c *comparison) followMoved(moved []cluster.NodeAddress) {
 // ignores members that are kept switched off, and those that are leased.
 func (c *comparison) updateNotReady(ctx workflow.Context, out watch.InspectGroupResult) {
 	for _, m := range c.state.Members {
+		if m.Phase != api.MemberReady || m.Kept || m.Lease != nil {
+			continue
+		}
+		noteReported(m, out.Reported)
 		switch {
-		case m.Phase != api.MemberReady || m.Kept || m.Lease != nil:
 		case slices.Contains(out.Stopped, m.ID):
 			m.CloudState = cloud.MachineStopped
-			c.readiness.markNotReady(ctx, m, "the machine was stopped")
+			c.readiness.markNotReady(ctx, m, withCloudNote("the machine was stopped", m))
 		case slices.Contains(out.NotReady, m.ID):
 			c.readiness.markStarted(m)
-			c.readiness.markNotReady(ctx, m, nodeNotReady)
+			c.readiness.markNotReady(ctx, m, withCloudNote(nodeNotReady, m))
 			c.readiness.confirmNotReady(ctx, m)
 		case out.Unseen == "" || m.NotReady.IsZero():
 			c.readiness.clearNotReady(ctx, m)
 			m.Note = ""
 		}
 	}
+}
+
+// noteReported records what the cloud says of a member's machine, or that it has no more to say.
+func noteReported(m *api.Member, all []watch.ReportedState) {
+	if i := slices.IndexFunc(all, func(r watch.ReportedState) bool { return r.ID == m.ID }); i >= 0 {
+		m.CloudState, m.CloudNote = all[i].State, all[i].Note
+	} else if m.CloudNote != "" {
+		m.CloudState, m.CloudNote = cloud.MachineRunning, ""
+	}
+}
+
+func withCloudNote(note string, m *api.Member) string {
+	return strings.TrimSuffix(note+"; "+m.CloudNote, "; ")
 }
 
 // removeDuplicate resolves two machines with the same id. Deleting by id would delete both,

@@ -3,11 +3,13 @@ package nodegroup
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -18,11 +20,14 @@ func healthyStatus(s api.GroupStatus) (api.GroupStatus, bool) {
 		GroupFacts: api.GroupFacts{Cluster: s.Cluster, Group: s.Group, Role: s.Role, Standalone: s.Standalone}, ReadLife: cmp.Or(s.MonitorLife, s.ReadLife),
 	}
 	if len(s.Members) != s.Target || slices.ContainsFunc(s.Members, func(m api.GroupMember) bool {
-		return m.Phase != api.MemberReady || m.Degraded() || m.Surge || m.Kept || m.Lease != nil || m.Failure != nil
+		return m.Phase != api.MemberReady || m.Degraded() || m.Surge || m.Kept || m.Lease != nil || m.Failure != nil || m.CloudNote != ""
 	}) {
 		return out, false
 	}
 	if s.Role == cluster.RoleControlPlane {
+		if len(health.OfGroup(s.Observed(nil, time.Time{})).Failing(health.ZonesBalanced)) > 0 {
+			return out, false
+		}
 		for _, m := range s.Members {
 			out.Members = append(out.Members, api.GroupMember{MemberStatus: api.MemberStatus{ID: m.ID, Name: m.Name, Phase: m.Phase}})
 		}
@@ -30,8 +35,11 @@ func healthyStatus(s api.GroupStatus) (api.GroupStatus, bool) {
 	harmless := api.GroupStatus{
 		GroupFacts: s.GroupFacts, Target: s.Target, Generation: s.Generation, Members: s.Members, Gone: s.Gone, Requests: s.Requests, Refused: s.Refused,
 		Unknown: s.Unknown, Read: s.Read, ReadLife: s.ReadLife, MonitorLife: s.MonitorLife, Watched: s.Watched,
-		Database: live.DatabaseHealth{Address: s.Database.Address, Replica: cluster.ReplicaHealth{Generation: s.Database.Replica.Generation}},
-		Waits:    ifEmpty(s.Waits), Inbox: ifEmpty(s.Inbox), Etcd: ifEmpty(s.Etcd), Holds: ifEmpty(s.Holds),
+		Waits: ifEmpty(s.Waits), Inbox: ifEmpty(s.Inbox), Holds: ifEmpty(s.Holds), Conditions: s.Conditions,
+		Observations: health.Observations{
+			Database: live.DatabaseHealth{Address: s.Database.Address, Replica: cluster.ReplicaHealth{Generation: s.Database.Replica.Generation}},
+			Etcd:     ifEmpty(s.Etcd),
+		},
 	}
 	return out, api.Equal(s, harmless)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -14,8 +15,8 @@ func TestHealthyStatus(t *testing.T) {
 	healthy := func() api.GroupStatus {
 		return api.GroupStatus{
 			GroupFacts: api.GroupFacts{Role: cluster.RoleControlPlane}, Target: 1, Generation: 7, Read: at, ReadLife: time.Hour, MonitorLife: time.Minute,
-			Members: []api.GroupMember{{MemberStatus: api.MemberStatus{ID: "a", Phase: api.MemberReady}}}, Etcd: []live.EtcdProblem{},
-			Database: live.DatabaseHealth{Address: "db:5432/a"},
+			Members:      []api.GroupMember{{MemberStatus: api.MemberStatus{ID: "a", Phase: api.MemberReady}}},
+			Observations: health.Observations{Etcd: []live.EtcdProblem{}, Database: live.DatabaseHealth{Address: "db:5432/a"}},
 		}
 	}
 	if s, ok := healthyStatus(healthy()); !ok || s.ReadLife != time.Minute || len(s.Members) != 1 || !s.Read.IsZero() {
@@ -25,6 +26,8 @@ func TestHealthyStatus(t *testing.T) {
 		"a missing member": func(s *api.GroupStatus) { s.Target++ },
 		"a new member":     func(s *api.GroupStatus) { s.Members[0].Phase = api.MemberBooting },
 		"a dead node":      func(s *api.GroupStatus) { s.Members[0].NotReady = at },
+		"a failed machine": func(s *api.GroupStatus) { s.Members[0].CloudNote = "ERROR" },
+		"a silent Talos":   func(s *api.GroupStatus) { s.Unread = []string{"a"} },
 		"a lease":          func(s *api.GroupStatus) { s.Members[0].Lease = &api.Lease{} },
 		"a kept member":    func(s *api.GroupStatus) { s.Members[0].Kept = true },
 		"a failure":        func(s *api.GroupStatus) { s.Failure = &api.Failure{} },

@@ -105,7 +105,25 @@ func (w *readiness) watchInput(nodes []string) watch.WatchNodesInput {
 	if in.Spot = w.spotMachines(nodes); in.Spot != nil || w.in.Cloud.HasPool() {
 		in.Cloud = w.in.Cloud
 	}
+	if w.in.Standalone == nil {
+		in.Addresses, in.Names, in.IDs = w.machinesOf(nodes)
+	}
 	return in
+}
+
+// machinesOf returns the addresses of ready nodes, in their order, and their whole names and machine ids unless all names are generated.
+func (w *readiness) machinesOf(nodes []string) (addresses, names, ids []string) {
+	addresses, names, ids = make([]string, len(nodes)), make([]string, len(nodes)), make([]string, len(nodes))
+	generated, prefix := true, w.nodeNamePrefix()
+	for _, m := range w.state.Members {
+		if i, found := slices.BinarySearch(nodes, strings.TrimPrefix(m.Name, prefix)); found && m.Phase == api.MemberReady && !m.Kept {
+			addresses[i], names[i], ids[i], generated = m.Address, m.Name, m.ID, generated && m.Name == prefix+m.ID
+		}
+	}
+	if generated {
+		return addresses, nil, nil
+	}
+	return addresses, names, ids
 }
 
 // readyNodesChanged reports whether the list of ready nodes differs from nodes and no
@@ -120,9 +138,7 @@ func (w *readiness) readyNodesChanged(nodes []string) bool {
 func (w *readiness) lastNodeStatus(nodes []string) watch.NodesSeen {
 	if w.nodeStatus == nil {
 		w.nodeStatus = &watch.NodesSeen{
-			Silent: !w.state.Silent.IsZero(), Store: w.state.Store, Receivers: w.state.Receivers, Faults: w.state.Faults,
-			Etcd: w.state.Etcd, Backups: w.state.Backups, Holds: w.state.Holds, Database: w.state.Database, Leaderless: w.state.Leaderless,
-			LockedOut: w.state.LockedOut,
+			Silent: !w.state.Silent.IsZero(), Store: w.state.Store, Receivers: w.state.Receivers, Holds: w.state.Holds, Observations: w.state.Observations,
 		}
 		for _, m := range w.state.Members {
 			if !m.NotReady.IsZero() {
@@ -141,8 +157,7 @@ func (w *readiness) lastNodeStatus(nodes []string) watch.NodesSeen {
 // API cannot be read, it requests a comparison with the cloud.
 func (w *readiness) handleNodeStatus(ctx workflow.Context, in watch.WatchNodesInput, out watch.NodesSeen) {
 	now, log := workflow.Now(ctx), workflow.GetLogger(ctx)
-	w.nodeStatus, w.state.Etcd, w.state.Backups, w.state.Database, w.state.Leaderless = &out, out.Etcd, out.Backups, out.Database, out.Leaderless
-	w.state.Faults, w.state.LockedOut = out.Faults, out.LockedOut
+	w.nodeStatus, w.state.Observations = &out, out.Observations
 	w.noteStore(out)
 	switch {
 	case out.Silent && w.state.Silent.IsZero():

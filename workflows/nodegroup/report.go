@@ -89,7 +89,7 @@ func (p *reporter) nextReport() api.GroupReport {
 		r.Paused = scaling.ReasonOrNone(pause.Reason)
 	}
 	for _, m := range p.state.Members {
-		if (p.fullReportDue || p.reported[m.ID] != m.MemberStatus) && !m.Leaving() {
+		if (p.fullReportDue || !api.Equal(p.reported[m.ID], m.MemberStatus)) && !m.Leaving() {
 			r.Members = append(r.Members, m.MemberStatus)
 		}
 		if m.CreatedWith != "" && m.Leaving() && m.Phase != api.MemberGone {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/scaling"
 )
@@ -17,12 +18,14 @@ func (g *group) status() api.GroupStatus {
 		GroupFacts: g.currentFacts(), Target: g.targetSize(), Generation: g.state.Generation, Gone: g.state.Gone,
 		Failure: g.state.Failure, Blocked: g.Blocked, Paused: g.state.Paused, Backoff: g.state.Backoff, Unknown: g.state.Unknown,
 		Requests: g.state.Requests[max(0, len(g.state.Requests)-scaling.ShownResults):], Inbox: g.state.Inbox, Ending: g.state.Ending,
-		Silent: g.state.Silent, Etcd: g.state.Etcd, Refused: g.inbox.Refused(), Holds: g.state.Holds, HoldsSeen: g.state.HoldsSeen,
-		Store: g.state.Store, Backups: g.state.Backups, Watched: g.watchBegan, Waits: g.waits.Causes(), Database: databaseOf(g),
-		Leaderless: g.state.Leaderless, LockedOut: g.state.LockedOut, Faults: faultsOf(g),
+		Silent: g.state.Silent, Refused: g.inbox.Refused(), Holds: g.state.Holds, HoldsSeen: g.state.HoldsSeen,
+		Store: g.state.Store, Watched: g.watchBegan, Waits: g.waits.Causes(), Observations: observationsOf(g), Conditions: g.state.Conditions,
 		// The comparison with the cloud reads the nodes, too, and is all that is known when a watch has just begun.
 		Read: g.lastRead(), ReadLife: g.Timing().Reconcile + missedReads*max(g.Timing().Nodes, time.Minute),
 		Adopting: g.adopting || g.isNew && g.in.Resumed && g.in.Standalone == nil,
+	}
+	if g.state.ZonesGuessed {
+		s.Zones = nil // no verdict rests on a guess
 	}
 	if g.delegated != nil {
 		s.MonitorLife, s.ReadLife = s.ReadLife, s.ReadLife+(watch.ComparisonsPerOwn-1)*g.Timing().Reconcile
@@ -36,11 +39,13 @@ func (g *group) status() api.GroupStatus {
 	return s
 }
 
-// faultsOf returns GroupStatus.Faults, without those of nodes that have left since the last read.
-func faultsOf(g *group) (out []live.MachineFault) {
+// observationsOf returns GroupStatus.Observations, without the faults of nodes that have left since the last read.
+func observationsOf(g *group) health.Observations {
+	out := g.state.Observations
+	out.Database, out.Faults, out.Opened = databaseOf(g), nil, nil
 	for _, f := range g.state.Faults {
 		if g.findMember(func(m *api.Member) bool { return m.ID == f.MachineID && m.Phase == api.MemberReady }) != nil {
-			out = append(out, f)
+			out.Faults = append(out.Faults, f)
 		}
 	}
 	return out

@@ -31,6 +31,9 @@ func GiveUpMachines(cluster, group string, target int) Remedy {
 // StartMachine brings back a node whose machine was stopped.
 func StartMachine() Remedy { return "start it in the cloud" }
 
+// RebootMachine brings back a machine that the cloud calls failed, and refuses to start.
+func RebootMachine() Remedy { return "give it a hard reboot in the cloud" }
+
 // Subcommand returns which command of ichor a remedy is; it is empty for other programs and for instructions.
 func (r Remedy) Subcommand() string {
 	if words := strings.Fields(string(r)); len(words) > 1 && words[0] == "ichor" {

@@ -46,7 +46,7 @@ type ClusterStatus struct {
 	// KubernetesVersion and TalosVersion are those that the cluster got last.
 	KubernetesVersion string `json:"kubernetesVersion"`
 	TalosVersion      string `json:"talosVersion"`
-	// Conditions are Ready, Reconciling and Stalled, with the meanings that Flux and Argo CD know, and Drifted.
+	// Conditions are Ready, Reconciling and Stalled, with the meanings that Flux and Argo CD know, Drifted, and those of package health.
 	Conditions []metav1.Condition `json:"conditions"`
 }
 

@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -65,23 +66,38 @@ func (r *hardwareReader) readVolumes(ctx context.Context) error {
 	}
 	found, err := listResources[*block.DiscoveredVolume](ctx, r.node, op)
 	r.out.Volumes, r.out.Static = volumesOf(active.Provider(), states, found), StaticAddressesOf(active.Provider())
-	r.out.Failed, r.out.LacksVIPLink = failedVolumes(states), machineconfig.LacksVIPLink(active.Provider(), r.out.Links)
+	r.out.Failed, r.out.LacksVIPLink = failedVolumes(states, found), machineconfig.LacksVIPLink(active.Provider(), r.out.Links)
 	return err
 }
 
-// maxVolumeError limits the characters of the error of a volume.
-const maxVolumeError = 300
+// oneLine returns an error that Talos reports as a short line.
+func oneLine(text string) string {
+	const most = 300
+	return printable(strings.Join(strings.Fields(text), " "), most)
+}
 
-// failedVolumes returns the user, raw and swap volumes in the phase failed. Their node is ready all the same.
-func failedVolumes(states []*block.VolumeStatus) (out []live.FailedVolume) {
+// isOwnVolume reports whether a volume is a user, raw or swap volume.
+func isOwnVolume(id string) bool {
 	prefixes := []string{constants.UserVolumePrefix, constants.RawVolumePrefix, constants.SwapVolumePrefix}
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(id, p) })
+}
+
+// failedVolumes returns those of them that are in the phase failed, or whose disk is gone. Their node is ready all the same, and Talos does
+// not look at a ready volume again (VolumeManagerController of machined).
+func failedVolumes(states []*block.VolumeStatus, found []*block.DiscoveredVolume) (out []live.FailedVolume) {
 	for _, s := range states {
 		id, status := s.Metadata().ID(), s.TypedSpec()
-		if status.Phase == block.VolumePhaseFailed && slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(id, p) }) {
+		disk := cmp.Or(status.ParentLocation, status.Location)
+		switch {
+		case !isOwnVolume(id):
+		case status.Phase == block.VolumePhaseFailed:
 			out = append(out, live.FailedVolume{
-				ID: machineText(id), Error: printable(strings.Join(strings.Fields(status.ErrorMessage), " "), maxVolumeError),
+				ID: machineText(id), Error: oneLine(status.ErrorMessage),
 				Located: status.Location != "", Undecrypted: status.PreFailPhase == block.VolumePhaseProvisioned,
 			})
+		case status.Phase == block.VolumePhaseReady && disk != "" && len(found) > 0 &&
+			!slices.ContainsFunc(found, func(d *block.DiscoveredVolume) bool { return d.TypedSpec().DevPath == disk }):
+			out = append(out, live.FailedVolume{ID: machineText(id), Error: "its disk " + machineText(disk) + " is gone", Located: true})
 		}
 	}
 	return out

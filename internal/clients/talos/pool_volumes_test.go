@@ -46,6 +46,11 @@ func TestVolumesOfANode(t *testing.T) {
 	}, h.Failed); diff != "" {
 		t.Error(diff)
 	}
+	state, err := machineAPI.Health(t.Context(), m.bundle, m.address)
+	if err != nil || state.BootID != h.BootID || state.Stage == "" || !cmp.Equal(state.Failed, h.Failed) ||
+		!slices.Equal(state.Open, []string{"u-locked", "u-spare"}) {
+		t.Errorf("its health: %+v, %v", state, err)
+	}
 	if !slices.Equal(h.Static, []netip.Addr{netip.MustParseAddr("192.0.2.7")}) {
 		t.Errorf("static addresses: %v", h.Static)
 	}

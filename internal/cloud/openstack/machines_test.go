@@ -196,8 +196,12 @@ func TestLateRefusals(t *testing.T) {
 		w.withoutEndpoint()
 		ref := w.start("a1").Ref
 		w.Set("servers", ref.Cloud, sim.Record{"status": "ERROR", "fault": sim.Record{"message": sim.NoHost}}) // as after an evacuation
-		if m := w.settled(ref); m.State != cloud.MachineFailed || m.Refusal.Kind != "" || !strings.Contains(m.Note, "No valid host") {
+		if m := w.settled(ref); m.State != cloud.MachineFailed || m.Refusal.Kind != "" || !strings.Contains(m.Note, "ERROR: No valid host") {
 			t.Errorf("the machine is %+v", m)
+		}
+		w.Set("servers", ref.Cloud, sim.Record{"status": "SHELVED_OFFLOADED"})
+		if m, err := w.p.GetMachine(t.Context(), ref); err != nil || m.State != cloud.MachineStopped || m.Note != "the cloud reports SHELVED_OFFLOADED" {
+			t.Errorf("the machine is %+v, %v", m, err)
 		}
 	})
 	for group, want := range map[string]fault.Kind{cluster.ControlPlaneGroup: fault.Capacity, "workers": ""} {

@@ -176,6 +176,9 @@ func (s *server) machine() cloud.Machine {
 	}
 	// A flavor's own disk may be larger than what was requested, and cannot change. SetDiskSizes reads the size of a volume.
 	m.Details.DiskGiB, _ = strconv.Atoi(tags[tagDisk])
+	if m.State == cloud.MachineUnknown || m.State == cloud.MachineStopped && s.Status != "SHUTOFF" {
+		m.Note = "the cloud reports " + safe(s.Status)
+	}
 	if m.State != cloud.MachineFailed {
 		return m
 	}
@@ -183,7 +186,7 @@ func (s *server) machine() cloud.Machine {
 	if why.Kind == fault.Capacity && m.Role == cluster.RoleControlPlane && tags[tagSpread] != "" {
 		why.Message += " Each control plane needs a host of its own; if the cloud has too few, " + string(remedy.ShareHosts())
 	}
-	if m.Note = "the cloud reports: " + why.Message; s.Launched == "" && s.Fault.Message != "" {
+	if m.Note = "the cloud reports ERROR: " + why.Message; s.Launched == "" && s.Fault.Message != "" {
 		m.Refusal = why
 	}
 	return m

@@ -80,6 +80,13 @@ func TestInspectGroup(t *testing.T) {
 			result{Observed: sizeOf(kubeNode("b", "2", true, 150))},
 			ok,
 		},
+		"a failed machine of a group that reads no nodes": {
+			shown(listed("a", "1", cloud.MachineFailed)),
+			wire.KubeTarget{None: true},
+			a,
+			result{NotReady: []string{"a"}, Reported: []watch.ReportedState{{ID: "a", State: cloud.MachineFailed, Note: "the cloud reports failed"}}},
+			ok,
+		},
 		"everything at once": {
 			both(onlyNodes(nodeA, kubeNode("n", "4", false, 50)), shown(
 				runs("a", "1"), runs("a", "9"), listed("s", "2", cloud.MachineStopped), listed("f", "3", cloud.MachineFailed), runs("n", "4"), runs("x", "5"),
@@ -90,7 +97,8 @@ func TestInspectGroup(t *testing.T) {
 				fact("s", "2"),
 			},
 			result{
-				Missing: []string{"gone"}, Stopped: []string{"f", "s"}, NotReady: []string{"n"}, Observed: sizeOf(nodeA),
+				Missing: []string{"gone"}, Stopped: []string{"s"}, NotReady: []string{"f", "n"}, Observed: sizeOf(nodeA),
+				Reported:   []watch.ReportedState{{ID: "f", State: cloud.MachineFailed, Note: "the cloud reports failed"}},
 				Duplicates: []cloud.MachineRef{runs("a", "9").Ref}, Unknown: []cloud.Machine{runs("x", "5")},
 			},
 			ok,

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -110,7 +111,7 @@ func TestWatchNodesReadsEtcd(t *testing.T) {
 	} {
 		running.run(t, name, func(c *scene) {
 			tc.set(c)
-			in := watching(seen{Etcd: tc.known})
+			in := watching(seen{Observations: health.Observations{Etcd: tc.known}})
 			if in.Etcd = true; tc.known != nil {
 				in.First = &watch.MonitorReport{At: time.Now(), Number: 2}
 			}

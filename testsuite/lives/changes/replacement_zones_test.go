@@ -2,6 +2,7 @@ package changes
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,6 +29,12 @@ func TestReplacedControlPlaneKeepsItsZone(t *testing.T) {
 			step.do(old)
 			if got := planeZones(s); got != step.want || slices.ContainsFunc(s.Of(lives.Planes), func(m world.Machine) bool { return m.Name == old }) {
 				s.T.Fatalf("after the replacement of %s the control planes are in %s, want %s", old, got, step.want)
+			}
+			s.Pass(10 * time.Minute)
+			for _, shown := range []string{s.Run("status", lives.Demo).Out, s.Run("list").Out} {
+				if strings.Contains(shown, "not spread evenly") != (step.want != "abc") {
+					s.T.Fatalf("the control planes are in %s:\n%s", step.want, shown)
+				}
 			}
 		}
 		s.World.SellOut("")

@@ -303,6 +303,16 @@ func TestPoolReportsAVolumeThatDoesNotOpen(t *testing.T) {
 	})
 }
 
+func TestPoolReportsADeadDataDisk(t *testing.T) {
+	withDataDisks(t, lives.PoolCluster{Planes: 1, Workers: 1, More: userVolume("data", lives.OnDataDisk)}, 2, func(p *lives.Pool) {
+		time.Sleep(10 * time.Minute)
+		p.World.HideDataDisk("node2")
+		p.World.Crash("node2")
+		time.Sleep(10 * time.Minute)
+		p.Does("status "+lives.Demo, problemMark+" node2: its volume u-data is not usable, since its disk is gone")
+	})
+}
+
 // A volume that is removed and added again passes the comparison of the two specs.
 func TestPoolSeesAVolumeThatWasChangedInTwoSteps(t *testing.T) {
 	withDataDisks(t, lives.PoolCluster{Planes: 1, MorePlanes: userVolume("data", lives.OnDataDisk)}, 1, func(p *lives.Pool) {

@@ -15,7 +15,7 @@ const (
 	// bootTime ends when Talos answers, and serviceTime when kubelet and static pods run with the config.
 	bootTime    = 20 * time.Second
 	serviceTime = 6 * time.Second
-	// bootTimeout ends with a reboot if the machine API has not started (BootTimeout in Talos' constants).
+	// bootTimeout ends with a reboot if the machine API or another service has not started (BootTimeout in Talos' constants).
 	bootTimeout = 70 * time.Minute
 )
 
@@ -148,7 +148,7 @@ func (w *World) restart(m *machine) {
 		w.judge(m)
 		w.activate(m, m.saved)
 		w.later(m, bootTimeout, func() {
-			if !m.certified {
+			if !m.certified || w.faults[AgentWaits] {
 				w.restart(m)
 			}
 		})

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 )
 
@@ -17,20 +18,8 @@ func MachineFaults(rec cluster.Record, c Candidate) (out []live.MachineFault) {
 		out = append(out, f)
 	}
 	for _, v := range c.Hardware.Failed {
-		f := live.MachineFault{
-			Node: c.Claim.Name, MachineID: c.Claim.Use.MachineID, Kind: live.FaultVolume, Volume: v.ID,
-			What: fmt.Sprintf("its volume %s is not usable: %s", v.ID, v.Error),
-			Do:   "check its disk and its patch; see: " + remedy.VolumeStatus(c.Address, v.ID),
-		}
-		switch {
-		case !v.Located:
-			f.Kind = live.FaultNoDisk
-		case v.Undecrypted:
-			// The name of a device may change with a boot, and this text is stored and sent.
-			f.Do = "to keep its data, bring back what its key needs (the key server, the system disk for lockToState, the mainboard for nodeID and tpm); " +
-				"if its settings were changed, remove the volume, apply, and add it again as it was; to give the data up, read its LOCATION with: " +
-				remedy.VolumeStatus(c.Address, v.ID) + "; then erase that device, named without /dev/: " + remedy.EraseFailedVolume(c.Address)
-		}
+		f := health.VolumeFault(c.Address, v, true)
+		f.Node, f.MachineID = c.Claim.Name, c.Claim.Use.MachineID
 		out = append(out, f)
 	}
 	return out

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
@@ -55,7 +56,7 @@ func TestWhatCountsAsTrouble(t *testing.T) {
 	gone.Role, gone.Failure = cluster.RoleControlPlane, &api.Failure{Kind: fault.NotFound, Message: "demo-cp-aaaa0: the machine was deleted in the cloud"}
 	gone.Members[0].Phase, gone.Members[0].Note = api.MemberFailed, "the machine was deleted in the cloud"
 	want := []report.Problem{{
-		What: "demo-cp-aaaa0: the machine was deleted in the cloud", Do: "replace it: ichor replace demo demo-cp-aaaa0",
+		Group: "cp", Node: "demo-cp-aaaa0", What: "demo-cp-aaaa0: the machine was deleted in the cloud", Do: "replace it: ichor replace demo demo-cp-aaaa0",
 		Actions: []report.Action{{Kind: report.ActionReplace, Group: "cp", Node: "demo-cp-aaaa0"}},
 	}}
 	if diff := cmp.Diff(want, groupview.GroupProblems(gone, opstest.T0)); diff != "" {
@@ -82,7 +83,7 @@ func TestAdviceForAGroupThatDoesNotGrow(t *testing.T) {
 		"no worker reads nodes":  {beyond, func(s *api.GroupStatus) { s.Read, s.ReadLife = opstest.T0, time.Second }, "check the workers"},
 		"the store is away": {full, func(s *api.GroupStatus) {
 			s.Backoff, s.Silent, s.Store = &api.BackoffStatus{Until: opstest.T0}, opstest.T0, "connection refused"
-		}, string(api.StoreAdvice)},
+		}, string(health.StoreRemedy)},
 	} {
 		s := opstest.WorkerGroup("demo", "worker", 1)
 		s.Target, s.Members = 2, append(s.Members, opstest.Member("demo-worker-bbbbb", api.MemberFailed, tc.why))

@@ -60,7 +60,7 @@ func TestStatusTellsOfAllThatNeedsAPerson(t *testing.T) {
 				g.Members = append(g.Members,
 					opstest.Member("demo-worker-bbbbb", api.MemberFailed, &api.Failure{Kind: fault.Quota, Message: "the account is full"}))
 			}),
-			"✘ group worker: demo-worker-bbbbb: the account is full (Quota); backs off until 03:10:06 after failing once\n" +
+			"✘ group worker: demo-worker-bbbbb: the account is full (Quota); backs off until 2026-01-02 03:10:06 after failing once\n" +
 				"  → ask the cloud for a higher quota, then retry: ichor resume demo/worker; or give up these machines: ichor scale demo/worker --to 3\n",
 		},
 		"a group could not grow, and need not any more": {

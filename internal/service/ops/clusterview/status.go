@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
@@ -66,6 +67,8 @@ type ClusterStatus struct {
 	Survivors []string `json:"survivors,omitempty"`
 	// KeptVolumes are those that deleted clusters with this name have left in the cloud.
 	KeptVolumes []cluster.ControllerResource `json:"keptVolumes,omitempty"`
+	// Conditions are those of all groups, by type.
+	Conditions health.Conditions `json:"conditions,omitempty"`
 	// Problems are the problems with their remedies.
 	Problems []report.Problem `json:"troubles,omitempty"`
 	// Refused has the refused signals of workflows other than the last run and the groups.
@@ -196,6 +199,25 @@ func (s ClusterStatus) nodes(now time.Time) []api.MemberStatus {
 		}
 	}
 	return out
+}
+
+// addConditions sets those of the groups and of the nodes, what they leave unknown, and those of the cluster while it is meant to be ready.
+func addConditions(s *ClusterStatus, now time.Time) {
+	var each []health.Conditions
+	planes := ControlPlanesIn(s.Groups)
+	s.Groups = slices.Clone(s.Groups)
+	for i, g := range s.Groups {
+		s.Groups[i] = groupview.WithConditions(g, planes, s.record, "", now)
+		each = append(each, s.Groups[i].Conditions)
+		for _, what := range groupview.Unread(g, now) {
+			if !planes.LockedOut && !slices.Contains(s.Unknown, what) {
+				s.Unknown = append(s.Unknown, what)
+			}
+		}
+	}
+	if s.Phase == cluster.PhaseReady {
+		s.Conditions = health.OfCluster(each, !s.unasked && len(each) >= len(s.record.GroupWorkflows))
+	}
 }
 
 // ControlPlanesIn returns the group that knows the state of the database; zero if it has not answered.

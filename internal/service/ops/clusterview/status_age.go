@@ -31,6 +31,7 @@ func (s ClusterStatus) phaseText(now time.Time) string {
 
 // Conclude sets the problems, the health and what else is derived, when all has been asked.
 func (s *ClusterStatus) Conclude(now time.Time) {
+	addConditions(s, now)
 	s.Problems, s.PhaseText, s.Nodes = s.bindResumes(runs.ForCluster(s.problems(now), s.Cluster, s.Lifecycle)), s.phaseText(now), s.nodes(now)
 	s.WaitsForPerson = waitsForPerson(s.Problems) || s.Owner != nil && s.Owner.State == gitops.FollowApproval
 	s.uncounted = s.Phase == cluster.PhaseReady && !s.knowsNodes(now)

@@ -65,14 +65,9 @@ func UnpauseAdvice(at remedy.Temporal, workflowID, activityID string) remedy.Rem
 	return "unpause it in the Temporal UI, or with: " + remedy.UnpauseActivity(at, workflowID, activityID)
 }
 
-// readTooOld reports whether the nodes of a group should have been read again long ago.
-func readTooOld(g api.GroupStatus, now time.Time) bool {
-	return !g.Read.IsZero() && now.Sub(g.Read) > g.ReadLife && now.Sub(g.Watched) > g.ReadLife
-}
-
 // NodesUnknown reports whether nodes that were ready may not be so any more, without the group knowing it.
 func NodesUnknown(g api.GroupStatus, now time.Time) bool {
-	return !g.Silent.IsZero() || g.PausedWatch != "" || readTooOld(g, now)
+	return !g.Silent.IsZero() || g.PausedWatch != "" || g.ReadTooOld(now)
 }
 
 // AsKnown returns a group for display: its nodes are ready only while that is known, and new machines have their deadlines in their notes.

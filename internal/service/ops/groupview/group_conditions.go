@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -143,16 +144,13 @@ func GroupConditions(s api.GroupStatus, now time.Time) []string {
 	if s.Blocked != "" {
 		out = append(out, "blocked: "+s.Blocked)
 	}
-	switch {
-	case s.PausedWatch != "":
-		out = append(out, "the activity that watches its nodes is paused in Temporal, so their state is unknown and none is repaired")
-	case !s.Silent.IsZero():
+	if why := staleReads(s, now); why != "" {
+		out = append(out, why)
+	} else if !s.Silent.IsZero() {
 		out = append(out, NodesUnreadable(s).What)
-	case readTooOld(s, now):
-		out = append(out, "its nodes have not been read since "+s.Read.Local().Format(time.DateTime)+", so their state is unknown")
 	}
-	for _, n := range api.DatabaseNotices(s, nil) {
-		out = append(out, n.What)
+	for _, c := range health.OfGroup(s.Observed(nil, now)).Failing(health.DatabaseHealthy) {
+		out = append(out, c.Message)
 	}
 	var failed, sick []string
 	for _, m := range s.Members {
@@ -168,7 +166,7 @@ func GroupConditions(s api.GroupStatus, now time.Time) []string {
 	}
 	out = append(append(out, firstOf(failed)...), firstOf(sick)...)
 	if b := s.Backoff; b != nil && b.Until.After(now) {
-		out = append(out, fmt.Sprintf("backs off until %s after failing %s", b.Until.Local().Format(time.TimeOnly), times(b.Failures)))
+		out = append(out, fmt.Sprintf("backs off until %s after failing %s", b.Until.Local().Format(time.DateTime), times(b.Failures)))
 	}
 	if n := len(s.Unknown); n > 0 {
 		out = append(out, fmt.Sprintf("%s with the group's tags that it did not create", phrase.Count(n, "machine")))

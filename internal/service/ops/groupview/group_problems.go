@@ -1,6 +1,7 @@
 package groupview
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -20,11 +22,11 @@ func NodesUnreadable(s api.GroupStatus) report.Problem {
 	since := s.Silent.Local().Format(time.DateTime)
 	if s.Store != "" {
 		return report.Problem{
-			What: "the workers cannot read the store (" + s.Store + "), so the state of the nodes is unknown since " + since, Do: api.StoreAdvice,
+			What: "the workers cannot read the store (" + s.Store + "), so the state of the nodes is unknown since " + since, Do: health.StoreRemedy,
 		}
 	}
 	do := "check its control planes: " + remedy.Group(s.Cluster.Name, cluster.ControlPlaneGroup)
-	if catalog.Of(s.Cloud).NoPowerControl && len(s.Faults) == 0 { // no cloud will report that they are gone
+	if catalog.Of(s.Cloud).NoPowerControl && !slices.ContainsFunc(s.Faults, live.MachineFault.OfHardware) { // no cloud will report that they are gone
 		do += "; if their machines are dead or have lost their configs, correct the pool, and restore the cluster " +
 			"(with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name).WithFile(true)
 	}
@@ -42,13 +44,12 @@ func recoveryAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
 	default:
 		last = controlPlaneAdvice(s, m)
 	}
-	switch stopped := m.CloudState == cloud.MachineStopped; {
-	case stopped && last == "":
-		return remedy.StartMachine()
-	case stopped:
-		return remedy.StartMachine() + ", or " + last
+	first := map[cloud.MachineState]remedy.Remedy{cloud.MachineStopped: remedy.StartMachine(), cloud.MachineFailed: remedy.RebootMachine()}[m.CloudState]
+	switch {
 	case last == "":
-		return ""
+		return first
+	case first != "":
+		return first + ", or " + last
 	case s.Cloud.HasPool():
 		return "if it does not come back, " + last + " (without a free machine, repair its own first, or add one to the pool and apply the spec)"
 	}
@@ -73,7 +74,7 @@ func controlPlaneAction(s api.GroupStatus, m api.GroupMember) report.ActionKind 
 	for _, o := range s.Members {
 		if o.Counted() && (o.Phase == api.MemberReady || o.Lost) {
 			voters++
-			if o.Lost || o.CloudState == cloud.MachineStopped {
+			if o.Lost || o.CloudState == cloud.MachineStopped || o.CloudState == cloud.MachineFailed && (o.Degraded() || s.APISilent()) {
 				down++
 			}
 		}
@@ -102,27 +103,32 @@ func OwnProblems(s, planes api.GroupStatus, rec cluster.Record, now time.Time) [
 	var out []report.Problem
 	var others []api.GroupMember
 	for _, m := range s.Members {
-		typed := m // as commands want it named
-		if rec.Nodes[m.Name].Reused {
-			typed.Name = rec.UniqueName(s.Group, cluster.NodeAddress{Name: m.Name, MachineID: m.ID})
-		}
 		switch {
 		case m.Degraded():
-			p := report.Problem{What: m.Name + ": " + m.Note, Do: nodeAdvice(s, planes, typed)}
+			p := problemOf(s, health.OfNode(observeNode(s, planes, rec, m)).Failing(health.NodeReady)[0])
 			if m.CloudState == cloud.MachineStopped || !planes.InOutage() {
 				p.Actions = nodeActions(s, m)
 			}
 			out = append(out, p)
 		case m.Phase == api.MemberFailed && s.Role == cluster.RoleControlPlane:
 			// Only a command takes a control plane out of etcd; the group makes no other.
-			out = append(out, report.Problem{What: failureText(m), Do: controlPlaneAdvice(s, typed), Actions: nodeActions(s, m)})
+			out = append(out, report.Problem{
+				Group: s.Group, Node: m.Name, What: failureText(m), Do: controlPlaneAdvice(s, asTyped(s, rec, m)), Actions: nodeActions(s, m),
+			})
 			s.Failure = nil // which is this one's
 		default:
 			others = append(others, m)
 		}
 	}
-	for _, n := range slices.Concat(api.EtcdNotices(s.Cluster.Name, s.Etcd), api.LeaderNotices(s), api.FaultNotices(s)) {
-		out = append(out, report.Problem{What: n.What, Do: n.Do})
+	read := s // the caller may have told of the silence already
+	read.Silent = cmp.Or(s.Silent, planes.Silent)
+	all := health.OfGroup(observe(read, planes, rec, now))
+	for _, c := range slices.Concat(all.Failing(health.EtcdHealthy, health.LeadersElected, health.ZonesBalanced),
+		all.Failing(health.MachineRunning, health.ServicesRunning, health.VolumesReady, health.HardwareMatches)) {
+		// The problem of a node that is down has the state of its machine.
+		if c.Type != health.MachineRunning || slices.ContainsFunc(others, func(m api.GroupMember) bool { return m.Name == c.Node }) {
+			out = append(out, problemOf(s, c))
+		}
 	}
 	s.Members = others
 	s.Database = live.DatabaseHealth{} // databaseProblems has it
@@ -131,11 +137,13 @@ func OwnProblems(s, planes api.GroupStatus, rec cluster.Record, now time.Time) [
 		s.Backoff = nil // what could not be created is not wanted any more
 	}
 	if rest := GroupConditions(s, now); len(rest) > 0 {
-		p := report.Problem{What: "group " + s.Group + ": " + strings.Join(rest, "; "), Do: groupAdvice(s, lacks, growth, now)}
+		p := report.Problem{Group: s.Group, What: "group " + s.Group + ": " + strings.Join(rest, "; "), Do: groupAdvice(s, lacks, growth, now)}
 		if s.Paused != nil || s.Blocked != "" {
 			p.Actions = []report.Action{
 				{Kind: report.ActionResumeGroup, Group: s.Group, Seen: report.Seen{Pause: report.PauseSeenAs(s.Paused != nil, s.Paused)}},
 			}
+		} else if why := api.GrowthFailure(s); p.Do == growth && why != nil && why.Kind != fault.Capacity && why.Reason != fault.BeyondMax {
+			p.Actions = []report.Action{{Kind: report.ActionResumeGroup, Group: s.Group, Retry: true, Seen: report.Seen{Pause: &report.SeenPause{}}}}
 		}
 		out = append(out, p)
 	}
@@ -154,8 +162,8 @@ func groupAdvice(s api.GroupStatus, lacks bool, growth remedy.Remedy, now time.T
 	case s.Paused != nil || s.Blocked != "":
 		return "resume it with: " + remedy.ResumeGroup(s.Cluster.Name, s.Group)
 	case s.Store != "":
-		return api.StoreAdvice
-	case s.Silent.IsZero() && readTooOld(s, now):
+		return health.StoreRemedy
+	case s.Silent.IsZero() && s.ReadTooOld(now):
 		return "check the workers: " + remedy.Doctor()
 	case !s.Ending && (s.Backoff != nil || failed):
 		return growth
@@ -168,10 +176,15 @@ func DatabaseProblems(planes api.GroupStatus) (out []report.Problem) {
 	if planes.Store != "" {
 		return nil // nothing was asked
 	}
-	for _, n := range append(api.DatabaseNotices(planes, nil), api.DatabaseRisks(planes)...) {
-		out = append(out, report.Problem{What: n.What + ". " + n.Impact, Do: n.Do})
+	seen := planes.Observed(nil, time.Time{})
+	for _, c := range health.OfGroup(seen).Failing(health.DatabaseHealthy, health.DatabaseSafe) {
+		if !isWarning(c) {
+			p := problemOf(planes, c)
+			p.What += ". " + c.Impact
+			out = append(out, p)
+		}
 	}
-	if do := api.SilentAdvice(planes); do != "" && planes.APISilent() {
+	if do := seen.SilenceRemedy(); do != "" && planes.APISilent() {
 		known := "; the database answers the Ichor workers, and control planes run"
 		if planes.Database.Replica.Generation > 0 {
 			known = "; the control plane runs"
@@ -181,11 +194,25 @@ func DatabaseProblems(planes api.GroupStatus) (out []report.Problem) {
 	return out
 }
 
+// DatabaseWarnings tell of a database that works, but has lost writes, or whose CA expires.
+func DatabaseWarnings(planes api.GroupStatus) (out []report.Problem) {
+	for _, c := range health.OfGroup(planes.Observed(nil, time.Time{})).Failing(health.DatabaseSafe) {
+		if isWarning(c) {
+			out = append(out, problemOf(planes, c))
+		}
+	}
+	return out
+}
+
+func isWarning(c health.Condition) bool {
+	return c.Reason == health.DatabaseWentBack || c.Reason == health.DatabaseCAExpiring
+}
+
 // nodeAdvice is recoveryAdvice, unless the database may be why a running machine's node is not ready.
 func nodeAdvice(s, planes api.GroupStatus, m api.GroupMember) remedy.Remedy {
 	do := recoveryAdvice(s, m)
 	switch {
-	case m.CloudState == cloud.MachineStopped:
+	case m.CloudState == cloud.MachineStopped || m.CloudState == cloud.MachineFailed:
 	case planes.InOutage():
 		return ""
 	case !planes.Database.WentBack.IsZero():

@@ -35,8 +35,11 @@ type GroupView struct {
 	report.Warned
 }
 
-// Conclude sets the problems of the group.
+// Conclude sets the conditions and the problems of the group.
 func (v *GroupView) Conclude(now time.Time) {
+	if !v.Lost {
+		v.GroupStatus = WithConditions(v.GroupStatus, v.GroupStatus, cluster.Record{}, v.Stale, now)
+	}
 	v.Problems = runs.ForCluster(GroupProblems(v.GroupStatus, now), v.Cluster, nil)
 }
 

@@ -1,0 +1,232 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
+)
+
+// Group is what was observed of a node group.
+type Group struct {
+	Cluster, Name string
+	// ControlPlanes says that it has those of its cluster. Pool and Foreign are those of its nodes.
+	ControlPlanes, Pool, Foreign bool
+	Observations
+	// Nodes are those that have been ready. They get their faults, and what is not read, from the group.
+	Nodes []Node
+	// Zones are those over which it is spread, if the zones of its nodes are known. Changing says that machines are added or replaced.
+	Zones    []string
+	Changing bool
+	// Members are all machines, also those without conditions.
+	Members []Node
+	// Silent is since when the Kubernetes API cannot be read, and Store the error of the store if that is the cause.
+	Silent time.Time
+	Store  string
+	// Stale says why its reads have stopped; empty while they go on.
+	Stale string
+	// Blocked says why the cloud refuses all its calls.
+	Blocked string
+	// Shortage is nil unless it lacks machines that it has failed to create.
+	Shortage *Shortage
+	// Strays are machines with its tags that it did not create.
+	Strays []string
+	// Alerted are the keys of the conditions that people know of. None of them ends only because the store or the API falls silent, too.
+	Alerted []string
+}
+
+// Shortage is the failure of a group to create machines.
+type Shortage struct {
+	Since         time.Time
+	Cause         string
+	Ready, Target int
+	Remedy        remedy.Remedy
+}
+
+// Keys of conditions that a group has at most once.
+const (
+	KeyShortage = "growth"
+	KeySilent   = "silent"
+)
+
+// StoreRemedy is that for a store that the workers cannot read.
+var StoreRemedy = "give the workers access to their store again, then check it: " + remedy.Doctor()
+
+// OfGroup returns the conditions of a group, among them those of its nodes that are not True, by the names of the nodes.
+func OfGroup(g Group) Conditions {
+	if g.ControlPlanes && len(g.Nodes) == 0 {
+		g.Stale = cmp.Or(g.Stale, "there is no control plane to ask")
+	}
+	out := g.machineSupply()
+	nodes := slices.SortedStableFunc(slices.Values(g.Nodes), func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
+	for _, n := range nodes {
+		out = append(out, slices.DeleteFunc(OfNode(g.Complete(n)), func(c Condition) bool { return c.Status == True })...)
+	}
+	out = out.orTrue(MachineRunning, NodeReady, MachinesAvailable, MachinesKnown).orTrue(g.Complete(Node{}).talosTypes()...)
+	if !g.ControlPlanes {
+		return out
+	}
+	out = slices.Concat(out, g.reachability(), g.spread(), g.etcd(), g.leaders(), g.databaseHealth(), g.databaseSafety(), g.backups())
+	// While the Kubernetes API is silent, the database and the backups are still read.
+	ofAPI, ofStore := []Type{EtcdHealthy, LeadersElected}, []Type{BackupsCurrent}
+	if g.Database.Address != "" {
+		ofAPI, ofStore = ofAPI[1:], append(ofStore, DatabaseHealthy, DatabaseSafe)
+	}
+	if why := g.unread(); why != "" {
+		out = append(out, notRead(why, ofAPI...)...)
+	}
+	if g.Stale != "" || g.Store != "" {
+		out = append(out, notRead(g.unread(), ofStore...)...)
+	}
+	return out.orTrue(APIReachable).orTrue(ofAPI...).orTrue(ofStore...)
+}
+
+// Complete returns one of its nodes with what the group knows of it.
+func (g Group) Complete(n Node) Node {
+	n.Pool, n.Foreign, n.Unread = g.Pool, g.Foreign, g.unread()
+	_, unread := slices.BinarySearch(g.Unread, n.Name)
+	n.TalosUnread = unread || g.LockedOut
+	n.Faults = slices.DeleteFunc(slices.Clone(g.Faults), func(f live.MachineFault) bool { return f.Node != n.Name })
+	return n
+}
+
+// unread says why the state of the nodes is not known; empty if it is.
+func (g Group) unread() string {
+	switch {
+	case g.Store != "":
+		return "the workers cannot read the store"
+	case !g.Silent.IsZero():
+		return "the Kubernetes API does not answer"
+	}
+	return g.Stale
+}
+
+// apiSilent reports whether the Kubernetes API was asked, and has not answered.
+func (g Group) apiSilent() bool { return !g.Silent.IsZero() && g.Store == "" }
+
+func (g Group) machineSupply() (out Conditions) {
+	if g.Blocked != "" {
+		out = append(out, because(GroupBlocked, "blocked", fmt.Sprintf("node group %s is blocked: %s", g.Name, g.Blocked)).
+			advise("It cannot create, repair or delete machines until it is resumed.", remedy.ResumeGroup(g.Cluster, g.Name)))
+	}
+	if s := g.Shortage; s != nil {
+		c := because(CannotCreate, KeyShortage, strings.TrimSuffix("node group "+g.Name+" cannot create its machines: "+s.Cause, ": ")).
+			advise(fmt.Sprintf("%d of %d nodes are ready. The group retries automatically.", s.Ready, s.Target), s.Remedy)
+		c.Since = s.Since
+		out = append(out, c)
+	}
+	for _, name := range g.Strays {
+		c := because(UnknownMachines, name, name+" has the tags of node group "+g.Name+", which did not create it")
+		if !g.Foreign {
+			c.Remedy = "find out whether it is a node: " + remedy.Drift(g.Cluster)
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+func (g Group) reachability() Conditions {
+	switch {
+	case g.Store != "":
+		return Conditions{because(StoreUnavailable, "store", "the workers cannot read the store: "+g.Store).
+			advise("Pods keep running; backups, changes, node repair and node monitoring have stopped.", StoreRemedy)}
+	case g.apiSilent():
+		return Conditions{g.Silence()}
+	case g.Stale != "":
+		return notRead(g.Stale, APIReachable)
+	}
+	return nil
+}
+
+// Silence is the condition of a Kubernetes API that does not answer.
+func (g Group) Silence() Condition {
+	c := because(APISilent, KeySilent, "the Kubernetes API is unreachable").
+		advise("Pods keep running; scheduling and node repair have stopped.", cmp.Or(g.SilenceRemedy(), remedy.Status(g.Cluster)))
+	c.Since = g.Silent
+	return c
+}
+
+// spread judges the zones of control planes. Those of worker nodes are the autoscaler's choice, and a pool knows only where a machine stood
+// when it was taken.
+func (g Group) spread() (out Conditions) {
+	switch {
+	case len(g.Zones) < 2 || g.Pool:
+		return nil
+	case g.Changing:
+		return notRead("control planes are being added or replaced", ZonesBalanced)
+	}
+	var zones []string
+	for _, n := range g.Nodes {
+		zones = append(zones, n.Zone)
+	}
+	if excess := plan.ExcessInZones(cluster.ControlPlane{Replicas: len(zones), Zones: g.Zones}, zones); len(excess) > 0 {
+		slices.Sort(zones)
+		out = Conditions{because(ZonesUneven, "zones", "the control planes are not spread evenly: they are in "+strings.Join(zones, ", ")).
+			advise("The loss of one zone may take the Kubernetes API down.",
+				"when the other zones have capacity, replace one: "+remedy.Replace(g.Cluster, g.Nodes[excess[0]].Name))}
+	}
+	return out.orTrue(ZonesBalanced)
+}
+
+func (g Group) etcd() (out Conditions) {
+	const fewer = "etcd has one member less, so it tolerates fewer failures."
+	for _, p := range g.Etcd {
+		c := because(MemberMissing, "member "+p.Node, "control plane "+p.Node+" is not a member of etcd").
+			advise(fewer, remedy.ReplaceMember(g.Cluster, p.Node))
+		switch c.Node = p.Node; {
+		case p.Node == "":
+			c = because(EtcdAlarm, "alarm "+p.Alarm, "etcd has raised an alarm: "+p.Alarm).
+				advise("While an alarm is raised, etcd rejects writes.", remedy.Remedy(p.Advice))
+		case p.Learner:
+			c.Reason = MemberNotVoting
+			c.Message = "control plane " + p.Node + " does not vote in etcd; a learner that takes more than ten minutes will not catch up"
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+func (g Group) leaders() (out Conditions) {
+	for _, component := range g.Leaderless {
+		impact := "Pods keep running, but failed ones are not replaced, and nodes that fail still count as Ready."
+		if component == upgradeplan.ComponentScheduler {
+			impact = "Pods keep running, but new ones are not scheduled."
+		}
+		out = append(out, because(LeaderMissing, "leader "+component, component+" has no leader").advise(impact,
+			"the logs of its pods in kube-system have the cause; if that is a config patch, correct it, and commit it or run: "+
+				remedy.ApplyEdited(remedy.File)))
+	}
+	return out
+}
+
+func (g Group) backups() Conditions {
+	switch b := g.Backups; {
+	case b == nil:
+		return nil
+	case !b.Missing():
+		return notRead("the workers cannot read the backups or their schedule: "+b.Unread, BackupsCurrent)
+	}
+	return Conditions{because(BackupsStopped, "backups", "scheduled backups have stopped").advise("", remedy.Status(g.Cluster))}
+}
+
+// OfCluster returns the conditions of a cluster by type, from those that its groups have by type. Unless all groups have answered,
+// nothing is True.
+func OfCluster(groups []Conditions, allAnswered bool) Conditions {
+	all := slices.Concat(groups...)
+	if !allAnswered {
+		all = all.orTrue(NodeReady)
+		for _, c := range all.ByType() {
+			if c.Status == True {
+				all = append(all, notRead("not all node groups have answered", c.Type)...)
+			}
+		}
+	}
+	return all.ByType()
+}

@@ -1,0 +1,45 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
+)
+
+// Observations are what the reads of a node group have found beyond the readiness of its nodes. The activity that reads them, the group's
+// state and its status embed them, so a new fact is a field here, a term in Same, and its conditions.
+type Observations struct {
+	// Faults are the first of those of its nodes, by name.
+	Faults []live.MachineFault `json:"faults,omitempty"`
+	// Unread are the nodes that are Ready and whose Talos does not answer, or whose faults had no room; sorted.
+	Unread []string `json:"unread,omitempty"`
+	// Opened are the volumes that nodes of a pool have had open, as MACHINE-ID/VOLUME; sorted.
+	Opened []string `json:"opened,omitempty"`
+
+	// The rest is known only to the group of the control planes.
+
+	Etcd []live.EtcdProblem `json:"etcd,omitempty"`
+	// Leaderless are the components of Kubernetes that have no leader.
+	Leaderless []string `json:"leaderless,omitempty"`
+	// LockedOut says that the nodes seem to refuse the worker.
+	LockedOut bool `json:"lockedOut,omitempty"`
+	// Database is the state of that of a cluster with kine.
+	Database live.DatabaseHealth `json:"database,omitzero"`
+	// Backups says that the cluster is not backed up any more.
+	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
+}
+
+// Same reports whether two reads have found the same. It ignores the texts of errors, which may differ each time.
+func (o Observations) Same(p Observations) bool {
+	return slices.EqualFunc(o.Faults, p.Faults, live.MachineFault.Same) && slices.Equal(o.Unread, p.Unread) && slices.Equal(o.Opened, p.Opened) &&
+		slices.Equal(o.Etcd, p.Etcd) && slices.Equal(o.Leaderless, p.Leaderless) && o.LockedOut == p.LockedOut && sameDatabase(o.Database, p.Database) &&
+		(o.Backups == nil) == (p.Backups == nil) && o.Backups.Missing() == p.Backups.Missing()
+}
+
+// sameDatabase ignores the text of the error, unless it names the session to end.
+func sameDatabase(a, b live.DatabaseHealth) bool {
+	return a.Address == b.Address && a.Fault == b.Fault && a.Replica.Fault == b.Replica.Fault &&
+		a.WentBack.Equal(b.WentBack) && a.CAExpires.Equal(b.CAExpires) && slices.Equal(a.Risks, b.Risks) &&
+		slices.Equal(a.NotServing, b.NotServing) && slices.Equal(a.Behind, b.Behind) && (a.Fault != live.DatabaseBlocked || a.Error == b.Error)
+}

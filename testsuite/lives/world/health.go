@@ -1,0 +1,96 @@
+package world
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	blockpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
+	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// AgentWaits keeps all nodes in the stage booting, although their kubelets work. Talos reboots them after bootTimeout.
+const AgentWaits Fault = "the guest agent has no channel"
+
+const guestAgent = "ext-qemu-guest-agent"
+
+// Health implements activities.Machines.
+func (a machineAPI) Health(ctx context.Context, bundle secrets.Value, address string) (live.NodeHealth, error) {
+	return readNode(ctx, a, bundle, address, func(m *machine) live.NodeHealth {
+		h := live.NodeHealth{BootID: m.bootID(), Stage: "booting", Uptime: time.Since(m.since), Failed: a.w.failedVolumes(m)}
+		switch {
+		case m.services == nil:
+			h.Down = []live.DownService{{ID: "kubelet", Why: "Waiting for service \"cri\" to be \"up\"", For: h.Uptime}}
+		case m.controlPlane() && m.etcd == nil && !m.left:
+			h.Down = []live.DownService{{ID: "etcd", Why: "Running pre state", For: h.Uptime}}
+		case a.w.faults[AgentWaits]:
+			h.Down = []live.DownService{{ID: guestAgent, Why: "Waiting for file \"/dev/virtio-ports/org.qemu.guest_agent.0\" to exist", For: h.Uptime}}
+		default:
+			h.Stage = "running"
+		}
+		for _, c := range m.active.volumes() {
+			switch {
+			case slices.ContainsFunc(h.Failed, func(v live.FailedVolume) bool { return v.ID == c.id }):
+			case m.services != m.active:
+				h.Pending = append(h.Pending, c.id)
+			default:
+				h.Open = append(h.Open, c.id)
+			}
+		}
+		return h
+	})
+}
+
+// failedVolumes are those of the active config that Talos has tried in vain. A machine of a cloud has only its system disk.
+func (w *World) failedVolumes(m *machine) (out []live.FailedVolume) {
+	if m.box != nil {
+		return m.box.failedVolumes()
+	}
+	for _, c := range m.active.volumes() {
+		if c.kind == block.VolumeTypeDirectory || m.services != m.active {
+			continue
+		}
+		selector, _ := c.provisioning.DiskSelector().Get()
+		matches, err := selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": &blockpb.DiskSpec{Size: diskBytes}, "system_disk": true})
+		if w.must(err); !matches {
+			out = append(out, live.FailedVolume{ID: c.id, Error: "no disk suits it"})
+		}
+	}
+	return out
+}
+
+// HideDataDisk takes the last disk of a pool's machine away, as its death does, or a Talos that no longer detects it.
+func (w *World) HideDataDisk(name string) {
+	w.change(func() {
+		b := w.box(name)
+		last := len(b.Disks) - 1
+		b.Disks, b.volumes = b.Disks[:last], slices.DeleteFunc(b.volumes, func(v *volume) bool { return v.disk == last })
+	})
+}
+
+// ShowFailed lets the cloud show a machine as failed, as Nova does after a live migration that broke off. With dead, it also stops answering.
+func (w *World) ShowFailed(name string, dead bool) {
+	w.strike(name, func(m *machine) {
+		if dead {
+			w.halt(m)
+		}
+		m.State, m.Note = cloud.MachineFailed, "the cloud reports ERROR: the live migration has failed"
+	})
+}
+
+// HardReboot restarts a machine that the cloud shows as failed, as a person does in the cloud's panel.
+func (w *World) HardReboot(name string) {
+	w.change(func() {
+		for _, m := range w.existing() {
+			if m.Name == name && m.State == cloud.MachineFailed {
+				m.State, m.Note, m.struck = cloud.MachineRunning, "", time.Now()
+				w.restart(m)
+			}
+		}
+	})
+}
