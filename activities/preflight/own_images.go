@@ -33,7 +33,7 @@ func (c *findings) keepsImage(t wire.UpgradeTarget, f live.NodeFacts) {
 		}
 	}
 	_, hadOwn := c.rec.Pinned.OwnImageOf(name)
-	switch why := poolplan.LosesBuild(c.after(), name, f.Schematic, f.BootID); {
+	switch why := poolplan.LosesBuild(c.after(), name, f.BootID, f.System()); {
 	case why != "":
 		c.problem(name, "%s", why)
 	case f.Schematic == "" && len(f.Extensions) > 0 && gets.Schematic == c.rec.Nodes[name].Imported.CountsAs:
@@ -52,7 +52,7 @@ func (c *findings) keepsImage(t wire.UpgradeTarget, f live.NodeFacts) {
 func (c *findings) isUpToDate(t wire.UpgradeTarget, f live.NodeFacts) bool {
 	after := c.after()
 	gets := after.Pinned.ForNode(t.Group, t.Node.Name)
-	return f.Version == gets.TalosVersion && after.CountedSchematic(t.Node.Name, f.Version, f.Schematic, f.BootID) == gets.Schematic
+	return f.Version == gets.TalosVersion && after.CountedSchematic(t.Node.Name, f.BootID, f.System()) == gets.Schematic
 }
 
 // after returns the record with the spec and the systems after the upgrade.

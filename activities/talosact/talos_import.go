@@ -107,7 +107,7 @@ func (i *Imports) compare(ctx context.Context, r *activities.Renderer, n cluster
 		return "", err
 	case f.ConfigSHA256 != digest || f.NextConfigSHA256 != "":
 		return "node " + n.Name + " has another config than the worker renders for it: it has just changed, or the worker is of another release", nil
-	case f.Version != pinned.TalosVersion || r.Rec.CountedSchematic(n.Name, f.Version, f.Schematic, f.BootID) != pinned.Schematic:
+	case f.Version != pinned.TalosVersion || r.Rec.CountedSchematic(n.Name, f.BootID, f.System()) != pinned.Schematic:
 		return "node " + n.Name + " runs Talos " + imageText(f.Version, f.Schematic) + ", not " + imageText(pinned.TalosVersion, pinned.Schematic), nil
 	}
 	return "", nil
@@ -118,5 +118,5 @@ func countedSchematic(rec cluster.Record, n upgradeplan.UpgradeNode) string {
 	if n.Problem != "" {
 		return n.Schematic
 	}
-	return rec.CountedSchematic(n.Name, n.Talos, n.Schematic, n.BootID)
+	return rec.CountedSchematic(n.Name, n.BootID, cluster.System{Version: n.Talos, Build: n.Build, Schematic: n.Schematic})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -129,8 +130,9 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out live.Ins
 		return false, "", fault.New(fault.Unsafe, op, "%d calls have failed: %s; check the node's free space and the connection to it, or replace the node",
 			calls, fault.MessageOf(err))
 	}
+	var facts live.NodeFacts
 	err = attempt.Poll(ctx, op, a.Timing.Poll, func(ctx context.Context) (_ bool, _ string, err error) {
-		if err := activities.Identify(ctx, a.Machines, bundle, in.Target.Node); err != nil {
+		if facts, err = activities.ReadFacts(ctx, a.Machines, bundle, in.Target); err != nil {
 			return false, "does not answer", err
 		}
 		out, err = a.Machines.Install(ctx, bundle, in.Target.Node.Address, in.Image, in.BootID, report)
@@ -146,14 +148,16 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out live.Ins
 		case fault.Is(err, fault.Ambiguous):
 			pulled = false // the image may have been removed as damaged
 			return failed("the installer's result is not known", err)
-		case err == nil && in.BootID == "" && out.Version != "" && out.Version != activities.TagOf(in.Image):
+		case err == nil && in.BootID == "" && out.Version != "" && out.Version != cluster.ParseInstaller(in.Image).Version():
 			return false, "", fault.New(fault.Unsafe, op, "it has installed %s but not booted it; resume the upgrade, "+
 				"which reverts that installation", out.Version)
 		}
 		return err == nil, "", err
 	})
 	if err == nil && !out.Earlier && catalog.Of(rec.Spec.Cloud).Installs {
-		err = noteSlots(ctx, a.Store, in.NodeWorkInput, func(n cluster.NodeRecord) cluster.NodeRecord { return n.AfterInstall(in.Image, in.BootID) })
+		err = noteSlots(ctx, a.Store, in.NodeWorkInput, func(n cluster.NodeRecord) cluster.NodeRecord {
+			return n.AfterInstall(in.Image, in.BootID, facts.System())
+		})
 	}
 	return out, err
 }
@@ -324,12 +328,16 @@ func (a *Talos) booted(
 		return n, "", nil
 	case f.Stage != "running" || !f.Ready:
 		return n, fmt.Sprintf("stage %s, not ready: %s", f.Stage, wire.Listed(f.Unmet)), nil
-	case in.Want.Schematic != "" && n.Schematic == "":
+	case in.Want.Schematic != "" && n.Schematic == "" && n.Build == "": // a custom build has none
 		return n, "it does not report its schematic", nil
 	case !sameImage(n, in.Want) && in.BootID != "":
+		hint := ""
+		if n.Talos == in.Want.Talos && in.Want.Schematic == cluster.CustomSchematic && f.Schematic != "" {
+			hint = poolplan.IfCopy(f.Schematic)
+		}
 		return n, "", fault.New(fault.Unsafe, "verify "+in.Target.Node.Name,
-			"booted the old slot: runs %s, wanted %s; its new system did not start, and the boot loader went back",
-			imageText(n.Talos, n.Schematic), imageText(in.Want.Talos, in.Want.Schematic))
+			"booted the old slot: runs %s, wanted %s; its new system did not start, and the boot loader went back%s",
+			imageText(cmp.Or(n.Build, n.Talos), n.Schematic), imageText(in.Want.Talos, in.Want.Schematic), hint)
 	case !sameImage(n, in.Want):
 		return n, fmt.Sprintf("it runs %s instead of %s", imageText(n.Talos, n.Schematic), imageText(in.Want.Talos, in.Want.Schematic)), nil
 	}

@@ -160,7 +160,7 @@ func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t wire.Upgrad
 func nodeOf(t wire.UpgradeTarget, f live.NodeFacts) upgradeplan.UpgradeNode {
 	return upgradeplan.UpgradeNode{
 		Machine: t.Node.MachineID, Name: t.Node.Name, Group: t.Group, Role: t.Role,
-		Ready: f.Ready, Stage: f.Stage, Unmet: f.Unmet, BootID: f.BootID, Talos: f.Version, Schematic: f.Schematic,
+		Ready: f.Ready, Stage: f.Stage, Unmet: f.Unmet, BootID: f.BootID, Talos: f.Version, Build: f.Build, Schematic: f.Schematic,
 		Kubelet: activities.TagOf(f.Kubelet), APIServer: activities.TagOf(f.APIServer), ControllerManager: activities.TagOf(f.ControllerManager),
 		Scheduler:    activities.TagOf(f.Scheduler),
 		ConfigSHA256: f.ConfigSHA256,

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
@@ -30,7 +31,7 @@ func (o *NodeObjects) Versions(ctx context.Context) (out []live.NodeReport, err 
 
 func reportOf(n *corev1.Node) live.NodeReport {
 	info := n.Status.NodeInfo
-	talos := strings.TrimSuffix(strings.TrimPrefix(info.OSImage, "Talos ("), ")")
+	talos, _ := cluster.SplitBuild(strings.TrimSuffix(strings.TrimPrefix(info.OSImage, "Talos ("), ")"))
 	return live.NodeReport{Name: n.Name, Talos: talos, Kubelet: info.KubeletVersion, Cordoned: n.Spec.Unschedulable}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
@@ -32,8 +33,9 @@ func (n *system) installation(ctx context.Context) (live.Installation, error) {
 	}
 	if name := ukiName.FindStringSubmatch(next); name != nil {
 		// The booted entry cannot replace this: after kexec it is that of an earlier boot, unless the kernel has efibc.
-		if runs, err := n.Version(ctx); err != nil || runs != name[1] {
-			return live.Installation{Earlier: true, Version: name[1]}, err
+		if runs, err := n.tag(ctx); err != nil || runs != name[1] {
+			version, _ := cluster.SplitBuild(name[1])
+			return live.Installation{Earlier: true, Version: version}, err
 		}
 	}
 	written, err := n.bootPartitionWritten(ctx)

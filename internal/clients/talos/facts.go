@@ -18,6 +18,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -60,10 +61,11 @@ func (Machines) Config(ctx context.Context, bundle secrets.Value, address string
 // booted, is left empty. Errors: Unavailable when it stops to answer.
 func (n *system) Facts(ctx context.Context) (live.NodeFacts, error) {
 	r := factsReader{node: n, facts: live.NodeFacts{FreeBytes: -1}}
-	var err error
-	if r.facts.Version, err = n.Version(ctx); err != nil {
+	tag, err := n.tag(ctx)
+	if err != nil {
 		return r.facts, err
 	}
+	r.facts.Version, r.facts.Build = cluster.SplitBuild(tag)
 	for _, read := range []func(context.Context) error{
 		r.readStatus, r.readSecurity, r.readHostname, r.readBootID, r.readExtensions, r.readConfig, r.readNextConfig, r.readSpace,
 	} {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -23,8 +24,15 @@ func call[T any](ctx context.Context, n *system, op string, e effect, limit time
 	return out, callError(op+" of "+n.address, e, err)
 }
 
-// Version returns the Talos version that runs, for example "v1.13.5".
+// Version returns the Talos version that runs, for example "v1.13.5", without the suffix of a custom build.
 func (n *system) Version(ctx context.Context) (string, error) {
+	tag, err := n.tag(ctx)
+	version, _ := cluster.SplitBuild(tag)
+	return version, err
+}
+
+// tag returns the version as the node reports it.
+func (n *system) tag(ctx context.Context) (string, error) {
 	const op = "read version"
 	resp, err := call(ctx, n, op, repeatable, readTimeout, func(ctx context.Context) (*machine.VersionResponse, error) {
 		return n.api.Version(ctx)

@@ -70,8 +70,8 @@ func (r *hardwareReader) readVersion(ctx context.Context) error {
 		return r.node.api.MachineClient.Version(ctx, &emptypb.Empty{})
 	})
 	for _, m := range resp.GetMessages() {
-		r.out.Version, r.out.Arch = machineText(m.GetVersion().GetTag()), machineText(m.GetVersion().GetArch())
-		r.out.Platform = machineText(m.GetPlatform().GetName())
+		r.out.Version, r.out.Build = cluster.SplitBuild(machineText(m.GetVersion().GetTag()))
+		r.out.Platform, r.out.Arch = machineText(m.GetPlatform().GetName()), machineText(m.GetVersion().GetArch())
 	}
 	return err
 }

@@ -314,3 +314,15 @@ func TestPinnedConnection(t *testing.T) {
 		t.Errorf("got %s: %v", fault.KindOf(err), err)
 	}
 }
+
+// A build with its own kernel has that in the tag which it reports.
+func TestCustomBuildHasTheVersionThatItIsBasedOn(t *testing.T) {
+	t.Parallel()
+	const version, build = "v1.13.5", "v1.13.5-k7.1.9"
+	m := newMetal(t, version, twoDisks(), talosnode.Faults{})
+	h := m.take(m.config(build, "blank"))
+	f, err := machineAPI.Facts(t.Context(), m.bundle, m.address)
+	if err != nil || h.Version != version || h.Build != build || f.System() != h.System() {
+		t.Errorf("its hardware has %+v, and its facts %+v: %v", h.System(), f.System(), err)
+	}
+}

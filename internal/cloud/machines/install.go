@@ -103,7 +103,7 @@ func (i *installation) system() cluster.Pinned {
 func (i *installation) runsTarget() bool {
 	h, want, use := i.seen.hardware, i.system(), i.claim.Use
 	if want.Schematic == cluster.CustomSchematic {
-		return h.Version == want.TalosVersion && !h.Maintenance && use.InstalledIn != "" && use.InstalledIn != h.BootID
+		return h.Version == want.TalosVersion && !h.Maintenance && use.InstalledIn != "" && use.InstalledIn != h.BootID && h.System() != use.Fallback
 	}
 	return h.Version == want.TalosVersion && h.Schematic == want.Schematic
 }
@@ -121,6 +121,10 @@ func (i *installation) configure(ctx context.Context, pool cluster.Pool, claims 
 	if i.AfterControlPlane && !i.controlPlaneAnswers(ctx, pool, claims) {
 		return awaitsControlPlane, nil
 	}
+	fallback, err := i.fallback(ctx)
+	if err != nil {
+		return "", err
+	}
 	if err := i.inTurn(ctx, func() error { return i.Record(ctx, i.claim.Name, i.nodeRecord(pool)) }); err != nil {
 		return "", err
 	}
@@ -133,6 +137,7 @@ func (i *installation) configure(ctx context.Context, pool cluster.Pool, claims 
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	next := i.claim
+	next.Use.Fallback = cmp.Or(next.Use.Fallback, fallback)
 	next.Use.Sent, next.Use.Held, next.Use.Address, next.LastCluster, next.Note = time.Now().UTC(), held, i.seen.address, next.Use.Cluster.Name, configSent
 	if i.claim, err = i.store.PutClaim(ctx, next); err != nil {
 		return "", err
@@ -141,6 +146,20 @@ func (i *installation) configure(ctx context.Context, pool cluster.Pool, claims 
 		return "", err
 	}
 	return configSent, nil // after any other error, the next steps show whether it has
+}
+
+// fallback returns the installed system of a machine that gets a custom installer, if it would report nothing else after a failed boot of that.
+// It needs the record of the machine's last use, which Record replaces.
+func (i *installation) fallback(ctx context.Context) (none cluster.System, err error) {
+	h, want := i.seen.hardware, i.system()
+	if !isInstalled(h) || want.Schematic != cluster.CustomSchematic {
+		return none, nil
+	}
+	rec, err := i.store.Record(ctx, i.claim.Use.Cluster)
+	if err != nil || !h.System().Identifies(rec.Nodes[i.claim.Name].InstallerIn("", h.System()), cluster.ParseInstaller(want.InstallerImage)) {
+		return none, err
+	}
+	return h.System(), nil
 }
 
 const awaitsControlPlane = "it gets its config when the control plane answers"
@@ -217,6 +236,9 @@ func (i *installation) upgrade(ctx context.Context) (string, error) {
 		return "", fault.New(fault.Invalid, "install "+i.claim.Name, "%s", why)
 	}
 	waits := fmt.Sprintf("it has Talos %s from earlier, and gets the cluster's before it joins", i.seen.hardware.Version)
+	if runs, use := i.seen.hardware.System(), i.claim.Use; use.InstalledIn != "" && use.InstalledIn != boot && runs == use.Fallback && runs.Schematic != "" {
+		waits = "it has booted its earlier Talos again, and gets " + image + " once more" + poolplan.IfCopy(runs.Schematic)
+	}
 	noted, err := i.note(ctx, i.claim, waits) // people see it while the next steps last
 	if err != nil {
 		return waits, err

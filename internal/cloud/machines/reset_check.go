@@ -69,7 +69,7 @@ func resetOf(rec cluster.Record, pool cluster.Pool, c cluster.Claim, seen sighti
 	return poolplan.Reset{
 		Candidate: poolplan.Candidate{Entry: entry, Claim: c, Hardware: seen.hardware, Address: seen.address},
 		Imported:  rec.Nodes[c.Name].IsImported(), Deletion: deletion,
-		LosesBuild: poolplan.LosesBuild(rec, c.Name, seen.hardware.Schematic, seen.hardware.BootID),
+		LosesBuild: poolplan.LosesBuild(rec, c.Name, seen.hardware.BootID, seen.hardware.System()),
 		// Only a creation leaves a failure in that phase. The nodes of a recovery are older than it.
 		Rollback: deletion && rec.Failure != "" && rec.Recovery == nil && !rec.IsImported(),
 	}

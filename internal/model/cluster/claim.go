@@ -72,6 +72,8 @@ type MachineUse struct {
 	Held bool      `json:"held,omitempty"`
 	// InstalledIn is the boot in which it has got that system.
 	InstalledIn string `json:"installedIn,omitempty"`
+	// Fallback is what it had before its custom installer, if that identifies the former system.
+	Fallback System `json:"fallback,omitzero"`
 	// Copied says that only a backup knows that the machine was given back. It may have been taken again since.
 	Copied bool `json:"copied,omitempty"`
 	// Reset is when it was last asked to reset, in the boot ResetBoot. Resets counts such boots.

@@ -112,6 +112,15 @@ var (
 // Version returns the version of Talos with which the tag begins, or else nothing.
 func (i Installer) Version() string { return taggedVersion.FindString(i.Tag) }
 
+// SplitBuild returns the version of Talos in the tag that a node reports, and that tag if it has more, as v1.13.5-k7.1.9 has. A custom
+// build counts as the version that it is based on: semantic versioning would take it for an earlier one.
+func SplitBuild(tag string) (version, build string) {
+	if version = taggedVersion.FindString(tag); version == "" || version == tag {
+		return tag, ""
+	}
+	return version, tag
+}
+
 // Installs reports whether it is for a version of Talos. One without a tag is for all.
 func (i Installer) Installs(version string) bool {
 	return i.Tag == "" || i.Tag == version || i.Version() == version
@@ -139,32 +148,50 @@ func (i Installer) Following(version string) string {
 	}
 }
 
+// System is what a node reports of the Talos that it runs. Version and Build are the results of SplitBuild.
+type System struct {
+	Version   string `json:"version"`
+	Build     string `json:"build,omitempty"`
+	Schematic string `json:"schematic,omitempty"`
+}
+
+// Identifies reports whether a node that reports s again, after another installer has run, has booted its former system. That needs
+// something that the other installer cannot have written: the schematic of the Image Factory's, or the tag of a custom one.
+func (s System) Identifies(former, other Installer) bool {
+	return other.Schematic() == "" && (s.Schematic != "" && !former.IsCustom() || s.Build != "" && s.Build == former.Tag && s.Build != other.Tag)
+}
+
 // Slots has the installers that have written the two systems of a node. Talos does not report them.
 type Slots struct {
 	// Next is that of the boots after BootID, and Other that of the other system.
 	Next   string `json:"next,omitempty"`
 	Other  string `json:"other,omitempty"`
 	BootID string `json:"bootID,omitempty"`
+	// Fallback is what the node has reported of the other system, if that identifies it.
+	Fallback System `json:"fallback,omitzero"`
 	// RolledBack says that they were swapped in that boot.
 	RolledBack bool `json:"rolledBack,omitempty"`
 }
 
-// InstallerIn returns the installer of the system that the node runs in a boot, as far as it is recorded.
-func (n NodeRecord) InstallerIn(bootID string) Installer {
-	switch n.Slots.BootID {
-	case "": // it has no note
+// InstallerIn returns the installer of the system that the node reports in a boot, as far as it is recorded.
+func (n NodeRecord) InstallerIn(bootID string, runs System) Installer {
+	switch s := n.Slots; {
+	case s.BootID == "": // it has no note
 		return ParseInstaller(n.Installer)
-	case bootID:
+	case s.BootID == bootID, s.Fallback == runs && runs != System{}:
 		return ParseInstaller(n.Slots.Other)
 	}
 	return ParseInstaller(n.Slots.Next)
 }
 
 // AfterInstall returns the record of a node on which an installer has run. Safe to repeat. Nodes that have only had schematics need no note.
-func (n NodeRecord) AfterInstall(image, bootID string) NodeRecord {
-	had := n.InstallerIn(bootID)
+func (n NodeRecord) AfterInstall(image, bootID string, runs System) NodeRecord {
+	had := n.InstallerIn(bootID, runs)
 	if n.Slots.BootID != "" || had.IsCustom() || ParseInstaller(image).Schematic() == "" {
 		n.Slots = Slots{Next: image, Other: had.String(), BootID: bootID}
+		if runs.Identifies(had, ParseInstaller(image)) {
+			n.Slots.Fallback = runs
+		}
 	}
 	return n
 }
@@ -177,21 +204,21 @@ func (n NodeRecord) AfterRollback(bootID string) NodeRecord {
 	return n
 }
 
-// CountedSchematic returns the schematic by which a node is compared that reports some version, schematic and boot. It is CustomSchematic
+// CountedSchematic returns the schematic by which a node is compared that reports some system in a boot. It is CustomSchematic
 // if the node has got its own installer, or runs another version than it has got from that repository, as after talosctl upgrade. An
 // imported node without a schematic counts as running that of its group at the import, so that it is left alone until the spec changes.
-func (r Record) CountedSchematic(node, version, schematic, bootID string) string {
-	n := r.Nodes[node]
+func (r Record) CountedSchematic(node, bootID string, runs System) string {
+	n, version := r.Nodes[node], runs.Version
 	own, _ := r.Pinned.OwnImageOf(node)
-	wanted, has := ParseInstaller(own.Installer), n.InstallerIn(bootID)
+	wanted, has := ParseInstaller(own.Installer), n.InstallerIn(bootID, runs)
 	if wanted.Repository != "" && wanted.Schematic() == "" && has.Repository == wanted.Repository &&
 		(has.For(version) == wanted.For(version) || has.Tag != version && has.Version() != version) {
 		return CustomSchematic
 	}
 	if has.IsCustom() && own.Schematic != "" { // people replace its build
-		return schematic
+		return runs.Schematic
 	}
-	return cmp.Or(schematic, n.Imported.CountsAs)
+	return cmp.Or(runs.Schematic, n.Imported.CountsAs)
 }
 
 // OnPlatform returns the counterpart of the Image Factory's installer for metal on another platform, since an installer has the kernel's

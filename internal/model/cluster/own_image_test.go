@@ -37,7 +37,8 @@ func TestImageOfAnEntry(t *testing.T) {
 func TestCountedSchematicOfOwnInstallers(t *testing.T) {
 	const repo, version = "r.example/a", "v1.13.5"
 	first := cluster.NodeRecord{Installer: repo + ":v1.13.5-1"}
-	second := first.AfterInstall(repo+":v1.13.5-2", "b1").AfterInstall(repo+":v1.13.5-2", "b1")
+	runs := cluster.System{Version: version}
+	second := first.AfterInstall(repo+":v1.13.5-2", "b1", runs).AfterInstall(repo+":v1.13.5-2", "b1", runs)
 	for name, c := range map[string]struct {
 		node        cluster.NodeRecord
 		entry, boot string
@@ -52,14 +53,62 @@ func TestCountedSchematicOfOwnInstallers(t *testing.T) {
 		"rolled back twice":         {second.AfterRollback("b2").AfterRollback("b3"), repo + ":v1.13.5-2", "b4", true},
 		"upgraded with talosctl":    {cluster.NodeRecord{Installer: repo + ":v1.11.0"}, repo, "b1", true},
 		"imported with a digest":    {cluster.NodeRecord{Installer: repo + "@sha256:1"}, repo, "b1", true},
-		"has got a schematic since": {first.AfterInstall("f/metal-installer/"+cluster.PlainSchematic+":v1.13.5", "b1"), repo + ":v1.13.5-1", "b2", false},
+		"has got a schematic since": {first.AfterInstall("f/metal-installer/"+cluster.PlainSchematic+":v1.13.5", "b1", runs), repo + ":v1.13.5-1", "b2", false},
 	} {
 		rec := cluster.Record{
 			Nodes:  map[string]cluster.NodeRecord{"n": c.node},
 			Pinned: cluster.Pinned{OwnImages: []cluster.OwnImage{{Machines: []string{"n"}, Installer: c.entry}}},
 		}
-		if got := rec.CountedSchematic("n", version, "", c.boot); (got == cluster.CustomSchematic) != c.runs {
+		if got := rec.CountedSchematic("n", c.boot, runs); (got == cluster.CustomSchematic) != c.runs {
 			t.Errorf("%s: counts as %q", name, got)
+		}
+	}
+}
+
+// Each node reports one system before its installer runs, and one after the reboot.
+func TestFallbackIsToldByTheReportedSystem(t *testing.T) {
+	const repo, factory = "r.example/a", "f/metal-installer/" + cluster.PlainSchematic + ":v1.13.0"
+	system := func(tag, schematic string) cluster.System {
+		version, build := cluster.SplitBuild(tag)
+		return cluster.System{Version: version, Build: build, Schematic: schematic}
+	}
+	stock, built := system("v1.13.5", "upgraded-to"), system("v1.13.5", "")
+	for name, c := range map[string]struct {
+		had, gets     string
+		before, after cluster.System
+		runs          bool
+	}{
+		"a build starts":                {factory, repo + ":v1.13.5", stock, built, true},
+		"back to the factory's":         {factory, repo + ":v1.13.5", stock, stock, false},
+		"back to an older version":      {factory, repo + ":v1.13.9", stock, stock, false},
+		"a copy of another schematic":   {factory, repo + ":v1.13.5", stock, system("v1.13.5", "other"), true},
+		"a copy of a newer version":     {factory, repo + ":v1.13.9", stock, system("v1.13.9", stock.Schematic), true},
+		"from copy to copy":             {repo + ":v1.13.5-1", repo + ":v1.13.5-2", stock, stock, true},
+		"another kernel starts":         {repo + ":v1.13.5-k7", repo + ":v1.13.5-k8", system("v1.13.5-k7", ""), system("v1.13.5-k8", ""), true},
+		"back to the former kernel":     {repo + ":v1.13.5-k7", repo + ":v1.13.5-k8", system("v1.13.5-k7", ""), system("v1.13.5-k7", ""), false},
+		"builds that report no new tag": {repo + ":v1.13.5-k7-1", repo + ":v1.13.5-k7-2", system("v1.13.5-k7", ""), system("v1.13.5-k7", ""), true},
+	} {
+		n := cluster.NodeRecord{Installer: c.had}.AfterInstall(c.gets, "b1", c.before)
+		if !c.runs { // and it falls back once more
+			n = n.AfterInstall(c.gets, "b2", c.after)
+		}
+		rec := cluster.Record{
+			Nodes:  map[string]cluster.NodeRecord{"n": n},
+			Pinned: cluster.Pinned{OwnImages: []cluster.OwnImage{{Machines: []string{"n"}, Installer: c.gets}}},
+		}
+		if got := rec.CountedSchematic("n", "b3", c.after); (got == cluster.CustomSchematic) != c.runs {
+			t.Errorf("%s: counts as %q", name, got)
+		}
+	}
+}
+
+func TestSplitBuild(t *testing.T) {
+	for tag, want := range map[string]string{
+		"v1.13.5": "v1.13.5", "v1.14.0-beta.1": "v1.14.0-beta.1", "": "", "main": "main",
+		"v1.13.5-k7.1.9": "v1.13.5", "v1.14.0-alpha.2-12-gabcdef-dirty": "v1.14.0-alpha.2",
+	} {
+		if version, build := cluster.SplitBuild(tag); version != want || (build == tag) != (want != tag || tag == "") {
+			t.Errorf("%q is the version %q and the build %q", tag, version, build)
 		}
 	}
 }

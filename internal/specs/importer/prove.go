@@ -217,7 +217,7 @@ func (p *proof) add(n Node, m cluster.PoolMachine, group string, spec cluster.Sp
 	pinned.OwnImages = cluster.Pool{Spec: cluster.PoolSpec{Machines: []cluster.PoolMachine{m}}}.OwnImages()
 	rec := cluster.Record{Pinned: pinned, Nodes: map[string]cluster.NodeRecord{n.Name: out.Record}}
 	switch {
-	case rec.CountedSchematic(n.Name, n.Facts.Version, n.Facts.Schematic, n.Facts.BootID) == pinned.ForNode(group, n.Name).Schematic:
+	case rec.CountedSchematic(n.Name, n.Facts.BootID, n.Facts.System()) == pinned.ForNode(group, n.Name).Schematic:
 	case m.HasImage():
 		p.refused.add("node "+n.Name, "its entry gives it another system than it runs; undo that, and change it after the import")
 	default:

@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
@@ -76,5 +77,34 @@ func TestUpgradeOnAPoolIsWithdrawn(t *testing.T) {
 		if left := p.Record().Former.Images; len(left) > 0 {
 			p.T.Errorf("the finished upgrade has left %v", left)
 		}
+	})
+}
+
+// Talos does not report its installer, so only the schematic or the tag of the former system shows that the new one has not started.
+func TestFallbackFromACustomInstaller(t *testing.T) {
+	lives.OnPool(t, lives.PoolCluster{Planes: 1, Workers: 1}, lives.Boxes(2), func(p *lives.Pool) {
+		plain, board := factoryImage("metal", cluster.PlainSchematic, lives.OlderTalos), p.Entry("node2")
+		p.Does(lives.ApplyFile)
+		for _, kernel := range []string{"-k7.1.9", "-k7.2.0"} {
+			board.Installer = boardInstaller + ":" + lives.OlderTalos + kernel
+			p.World.FallBack("node2")
+			p.Says(false, lives.ApplyFile, "booted the old slot")
+			p.Says(false, checkDrift, "node2", "instead of the image that the pool gives it")
+			p.Does("resume " + lives.Demo)
+			p.Until("the upgrade ends", p.Idle)
+			wantInstallers(p, plain, board.Installer)
+		}
+		rebootsOnly(p, func() { p.Does(lives.ApplyFile) })
+
+		p.Say("A machine that is taken with an installed Talos joins only with its own.")
+		p.Does("delete " + lives.Demo + " --yes")
+		board = p.Entry("node1")
+		board.Installer = boardInstaller + ":" + lives.OlderTalos + "-k7.1.9"
+		p.Does(lives.ApplyFile + " --detach")
+		p.Soon("node1 has got its config", func() bool { return p.World.Box("node1").Configs > 1 })
+		p.World.FallBack("node1")
+		p.Soon("node1 has fallen back", func() bool { return strings.Contains(p.Claim("node1").Note, "has booted its earlier Talos again") })
+		p.Until("the creation ends", p.Idle)
+		wantInstallers(p, board.Installer, p.Entry("node2").Installer)
 	})
 }

@@ -55,7 +55,7 @@ type machine struct {
 
 // system is what a slot of the boot loader has; the zero value is an empty one.
 type system struct {
-	version, schematic string
+	version, build, schematic string
 	// installer is the image that has written it, and platform empty for metal.
 	installer, platform string
 }

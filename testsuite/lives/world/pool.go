@@ -203,7 +203,8 @@ func (b *box) installed() bool {
 // hardware is what the machine reports.
 func (b *box) hardware() live.Hardware {
 	h := live.Hardware{
-		Version: b.system.version, Schematic: b.system.schematic, Platform: b.platform(), Arch: "amd64", UUID: b.UUID, CPUs: 4, MemoryMiB: 8 << 10,
+		Version: b.system.version, Build: b.system.build, Schematic: b.system.schematic,
+		Platform: b.platform(), Arch: "amd64", UUID: b.UUID, CPUs: 4, MemoryMiB: 8 << 10,
 		Links: []live.Link{{Name: "eth0", MAC: b.MAC, Addresses: []netip.Prefix{netip.PrefixFrom(netip.MustParseAddr(b.address()), 24)}}},
 	}
 	turn := 0

@@ -3,6 +3,8 @@ package world
 import (
 	"cmp"
 	"regexp"
+
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 func plainSystem(version string) system { return system{version: version, schematic: plainSchematic} }
@@ -10,8 +12,8 @@ func plainSystem(version string) system { return system{version: version, schema
 var (
 	// factoryInstaller has the platform, the schematic and the version (ParseFromPath and the registry of the Image Factory).
 	factoryInstaller = regexp.MustCompile(`/(?:(\w+)-)?installer/(\w+):(v[0-9.]+)$`)
-	// customInstaller has the version. Such a system reports no schematic.
-	customInstaller = regexp.MustCompile(`:(v[0-9.]+)`)
+	// customInstaller has the version. Such a system reports no schematic, and its whole tag if that names a kernel of its own.
+	customInstaller = regexp.MustCompile(`:(v[0-9.]+(?:-k[0-9.]+)?)`)
 	// configuredInstaller finds the installer in a config of either form.
 	configuredInstaller = regexp.MustCompile(`image: (\S+installer\S*)`)
 )
@@ -22,7 +24,8 @@ func systemOf(installer string) system {
 		return system{version: m[3], schematic: m[2], installer: installer, platform: m[1]}
 	}
 	if m := customInstaller.FindStringSubmatch(installer); m != nil {
-		return system{version: m[1], installer: installer}
+		version, build := cluster.SplitBuild(m[1]) // as the client of Talos does
+		return system{version: version, build: build, installer: installer}
 	}
 	return system{}
 }

@@ -116,7 +116,7 @@ func (a machineAPI) Facts(ctx context.Context, bundle secrets.Value, address str
 	return readNode(ctx, a, bundle, address, func(m *machine) live.NodeFacts {
 		c := m.active
 		f := live.NodeFacts{
-			Version: m.system.version, Schematic: m.system.schematic, BootID: m.bootID(), Stage: "running", FreeBytes: diskBytes / 2,
+			Version: m.system.version, Build: m.system.build, Schematic: m.system.schematic, BootID: m.bootID(), Stage: "running", FreeBytes: diskBytes / 2,
 			Kubelet: c.images.Kubelet, APIServer: c.images.APIServer, ControllerManager: c.images.ControllerManager, Scheduler: c.images.Scheduler,
 			Hostname: m.Name, ConfigSHA256: c.digest, Taints: c.registersWith,
 		}

@@ -16,8 +16,9 @@ type Hardware struct {
 	Fingerprint string `json:"fingerprint,omitempty"`
 	// Callers has the address from which a machine in maintenance mode sees the reader. Behind NAT, it also has those of its other clients.
 	Callers []netip.Addr `json:"-"`
-	// Version and Schematic are those of the Talos that runs. BootID changes with every boot; only nodes report it.
+	// Version, Build and Schematic are those of cluster.System. BootID changes with every boot; only nodes report it.
 	Version   string `json:"version"`
+	Build     string `json:"build,omitempty"`
 	Schematic string `json:"schematic,omitempty"`
 	BootID    string `json:"bootID,omitempty"`
 	// Stage is that of NodeProbe, but "installing" for as long as a machine with a config has not left its ISO.
@@ -40,6 +41,11 @@ type Hardware struct {
 	Failed []FailedVolume `json:"failedVolumes,omitempty"`
 	// LacksVIPLink says that its config puts the virtual IP address on a link that is gone, or has no address.
 	LacksVIPLink bool `json:"lacksVIPLink,omitempty"`
+}
+
+// System returns the Talos that runs.
+func (h Hardware) System() cluster.System {
+	return cluster.System{Version: h.Version, Build: h.Build, Schematic: h.Schematic}
 }
 
 // FailedVolume has Talos' name of a volume, and its error.
@@ -151,8 +157,8 @@ func (h Hardware) Identity() cluster.Identity {
 
 // RunningInstaller returns the installer of the system that a node of a pool reports. It is empty if that is not known.
 func RunningInstaller(r cluster.Record, group, node string, h Hardware) string {
-	wanted, has := r.Pinned.ForNode(group, node), r.Nodes[node].InstallerIn(h.BootID)
-	counted := r.CountedSchematic(node, h.Version, h.Schematic, h.BootID)
+	wanted, has := r.Pinned.ForNode(group, node), r.Nodes[node].InstallerIn(h.BootID, h.System())
+	counted := r.CountedSchematic(node, h.BootID, h.System())
 	switch {
 	case h.Version == wanted.TalosVersion && wanted.Schematic == cmp.Or(h.Schematic, counted) && (h.Schematic != "" || counted == cluster.CustomSchematic) &&
 		!h.SecureBoot:

@@ -43,8 +43,9 @@ type NodeProbe struct {
 // NodeFacts are the versions and the state of a node, by its machine API. Fields that it does not report
 // are empty.
 type NodeFacts struct {
-	// Version of Talos that runs, for example "v1.13.5".
+	// Version of Talos that runs, for example "v1.13.5". Build is the whole tag of a custom build, if that has more.
 	Version string `json:"version"`
+	Build   string `json:"build,omitempty"`
 	// Schematic is the Image Factory's id of the running system; empty for images that the factory did
 	// not build.
 	Schematic string `json:"schematic,omitempty"`
@@ -73,6 +74,11 @@ type NodeFacts struct {
 	// FreeBytes is the free space of the file system that holds container images, -1
 	// when unknown.
 	FreeBytes int64 `json:"freeBytes"`
+}
+
+// System returns the Talos that runs.
+func (f NodeFacts) System() cluster.System {
+	return cluster.System{Version: f.Version, Build: f.Build, Schematic: f.Schematic}
 }
 
 // Installation is the result of a request to install a system. The zero value says that it was installed.

@@ -28,6 +28,11 @@ func WrongInstaller(machine, installer, version string) string {
 	return fmt.Sprintf("its installer %s is not for Talos %s; %s", installer, version, remedy.SetInPool(machine, "installer", i.Following(version)))
 }
 
+// IfCopy continues the news that a machine reports a schematic after its custom installer has run. A copy of its former image would, too.
+func IfCopy(schematic string) string {
+	return "; if its installer is a copy of that image, end the name of the copy's repository with /" + schematic
+}
+
 // LosesImage returns what a machine loses when a group installs its system on it. It is empty if that is nothing.
 func (c Candidate) LosesImage(group cluster.Pinned) string {
 	name, runs := c.Entry.Name, c.Hardware.Schematic
@@ -44,16 +49,16 @@ func (c Candidate) LosesImage(group cluster.Pinned) string {
 	return ""
 }
 
-// LosesBuild returns why a node that reports some schematic must not get the system of a record: it runs a custom build of Talos, and
+// LosesBuild returns why a node that reports some system must not get the system of a record: it runs a custom build of Talos, and
 // neither its entry nor a new schematic in the spec says what it is to run. It is empty otherwise.
-func LosesBuild(rec cluster.Record, node, schematic, bootID string) string {
+func LosesBuild(rec cluster.Record, node, bootID string, runs cluster.System) string {
 	n := rec.Nodes[node]
-	has, gets := n.InstallerIn(bootID), rec.Pinned.ForNode(n.Group, node)
+	has, gets := n.InstallerIn(bootID, runs), rec.Pinned.ForNode(n.Group, node)
 	_, own := rec.Pinned.OwnImageOf(node)
 	if n.Slots.BootID != bootID && cluster.ParseInstaller(n.Slots.Other).Schematic() == gets.Schematic {
 		return "" // it goes back to the image that it had before its installer
 	}
-	if schematic != "" || !has.IsCustom() || own || rec.Spec.TalosOf(n.Group).Schematic != "" && gets.Schematic != n.Imported.CountsAs {
+	if runs.Schematic != "" || !has.IsCustom() || own || rec.Spec.TalosOf(n.Group).Schematic != "" && gets.Schematic != n.Imported.CountsAs {
 		return ""
 	}
 	return fmt.Sprintf("runs its own build of Talos, from %s, and may not boot the Image Factory's; to keep it, %s; to replace it, %s", has.Repository,
@@ -67,7 +72,8 @@ func OtherImages(rec cluster.Record, pool cluster.Pool, nodes map[string]map[str
 	for _, m := range pool.Spec.Machines {
 		group := rec.Nodes[m.Name].Group
 		had, gets := rec.Pinned.ForNode(group, m.Name), after.Pinned.ForNode(group, m.Name)
-		was, is := rec.CountedSchematic(m.Name, had.TalosVersion, "", ""), after.CountedSchematic(m.Name, had.TalosVersion, "", "")
+		runs := cluster.System{Version: had.TalosVersion}
+		was, is := rec.CountedSchematic(m.Name, "", runs), after.CountedSchematic(m.Name, "", runs)
 		differs := had.InstallerImage != gets.InstallerImage || was != "" && is == "" // the latter replaces an imported build
 		// After an import or a rollback, it may have the new installer already.
 		if _, isNode := nodes[group][m.Name]; isNode && differs && is != cluster.CustomSchematic {

@@ -34,6 +34,8 @@ type UpgradeNode struct {
 	Talos     string `json:"talos,omitempty"`
 	Schematic string `json:"schematic,omitempty"`
 	Variant   string `json:"variant,omitempty"`
+	// Build is that of live.NodeFacts. It stays out of histories.
+	Build string `json:"-"`
 	// LacksVariant says that it runs the schematic of the cluster although its group has one of its own. A machine
 	// with an image of its own always has a Variant, which is the wrong one then.
 	LacksVariant bool `json:"lacksVariant,omitempty"`
