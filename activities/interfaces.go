@@ -3,6 +3,7 @@ package activities
 import (
 	"context"
 	"io"
+	"net/netip"
 	"time"
 
 	"github.com/ichor-project/ichor/activities/wire"
@@ -165,6 +166,8 @@ type MachineConfigs interface {
 	InlineManifests(config secrets.Value) (secrets.Value, error)
 	// UsesDiscovery reports whether a node with a complete config registers with Talos' discovery service.
 	UsesDiscovery(config secrets.Value) (bool, error)
+	// MissingLink returns why a machine with some links would lack its address in a range, or its virtual one, with a config; empty if it would not.
+	MissingLink(config secrets.Value, subnet netip.Prefix, links []live.Link, mayRename bool) (string, error)
 	// UsesDefaultTime reports whether a node with a complete config sets its clock, and has no time server from that config.
 	UsesDefaultTime(config secrets.Value) (bool, error)
 	// UnknownTo returns the documents and fields of a config that a version of Talos cannot read. Errors: Invalid for a malformed version.

@@ -93,7 +93,7 @@ func (c *Cloud) InstallMachine(ctx context.Context, in InstallMachineInput) erro
 			return false, "", err
 		}
 		waits, err := pool.InstallMachine(ctx, cloud.InstallRequest{
-			Ref: in.Ref, Target: targetOf(rec.Spec, rec.Pinned, owner.Group), AfterControlPlane: early,
+			Ref: in.Ref, Target: targetOf(rec.Spec, rec.Pinned, owner.Group), AfterControlPlane: early, MissingLink: c.Configs.MissingLink,
 			Record: func(ctx context.Context, name string, n cluster.NodeRecord) error {
 				return recordNode(ctx, c.Store, owner.Cluster, name, n)
 			},

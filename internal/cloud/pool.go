@@ -14,7 +14,8 @@ import (
 // a while, and only Reconcile still names it.
 type Pool interface {
 	// InstallMachine takes the next step towards MachineRunning, and returns what it waits for. That is empty when nothing is left to do, also for
-	// a machine that is being deleted or gone. Errors: Invalid when Talos refuses the config or the installer.
+	// a machine that is being deleted or gone. Errors: Invalid when Talos refuses the config or the installer, or the config needs a link
+	// that the machine lacks.
 	InstallMachine(ctx context.Context, req InstallRequest) (waits string, err error)
 	// Reconcile follows the owner's machines to the addresses that their nodes report, by name, and takes the next step for those
 	// whose deletion has begun. The result is complete only without an error. drain is nil where no pods count.
@@ -72,4 +73,6 @@ type InstallRequest struct {
 	Record func(ctx context.Context, name string, node cluster.NodeRecord) error
 	// Config renders its config. With held, the node joins neither Kubernetes nor etcd.
 	Config func(ctx context.Context, name string, held bool) (secrets.Value, error)
+	// MissingLink returns why a machine with some links must not get a config, empty if it may. mayRename says that it gets another system.
+	MissingLink func(config secrets.Value, subnet netip.Prefix, links []live.Link, mayRename bool) (string, error)
 }

@@ -2,6 +2,7 @@ package adapter
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
@@ -113,6 +114,11 @@ func (Configs) InlineManifests(config secrets.Value) (secrets.Value, error) {
 // UsesDiscovery implements activities.MachineConfigs.
 func (Configs) UsesDiscovery(config secrets.Value) (bool, error) {
 	return machineconfig.UsesDiscovery(config)
+}
+
+// MissingLink implements activities.MachineConfigs.
+func (Configs) MissingLink(config secrets.Value, subnet netip.Prefix, links []live.Link, mayRename bool) (string, error) {
+	return machineconfig.MissingLink(config, subnet, links, mayRename)
 }
 
 // UsesDefaultTime implements activities.MachineConfigs.

@@ -37,7 +37,9 @@ func (r *hardwareReader) readLinks(ctx context.Context) error {
 	}
 	for _, l := range links {
 		if spec := l.TypedSpec(); spec.Physical() || len(own[spec.Index]) > 0 {
-			r.out.Links = append(r.out.Links, live.Link{Name: machineText(l.Metadata().ID()), MAC: permanentMAC(spec), Addresses: own[spec.Index]})
+			r.out.Links = append(r.out.Links, live.Link{
+				Name: machineText(l.Metadata().ID()), AltNames: slices.Collect(netres.AllLinkAliases(l)), MAC: permanentMAC(spec), Addresses: own[spec.Index],
+			})
 		}
 	}
 	if !slices.ContainsFunc(r.out.Links, func(l live.Link) bool { return len(l.Addresses) > 0 }) {

@@ -3,6 +3,7 @@ package cloudtest
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -10,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -34,6 +36,7 @@ func installRequest(w Cloud, ref cloud.MachineRef, called func(string)) cloud.In
 			called("config " + name)
 			return w.UserData(), nil
 		},
+		MissingLink: func(secrets.Value, netip.Prefix, []live.Link, bool) (string, error) { return "", nil },
 	}
 }
 

@@ -134,6 +134,13 @@ func (i *installation) configure(ctx context.Context, pool cluster.Pool, claims 
 	if err != nil {
 		return "", err
 	}
+	// A first config has no trial.
+	switch why, err := i.MissingLink(config, i.Target.Subnet, i.seen.hardware.Links, i.seen.hardware.Schematic != i.system().Schematic); {
+	case err != nil:
+		return "", err
+	case why != "":
+		return "", fault.New(fault.Invalid, "install "+i.claim.Name, "%s; it has got no config; correct the link in its patches", why)
+	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	next := i.claim

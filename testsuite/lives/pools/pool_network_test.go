@@ -173,3 +173,19 @@ func TestPoolIsRestoredFromANewAddress(t *testing.T) {
 		p.WantServing(lives.Planes, "node1")
 	})
 }
+
+// A document for any link ends Talos' default DHCP, so only its console would reach the machine.
+func TestNoMachineGetsItsAddressOnAMissingLink(t *testing.T) {
+	lives.OnPool(t, lives.PoolCluster{Planes: 1}, lives.Boxes(1), func(p *lives.Pool) {
+		applies := func(succeeds bool, link string, texts ...string) {
+			p.Entry("node1").StaticAddress, p.Entry("node1").Patches = "10.0.0.51", []cluster.Source{{
+				Inline: "{apiVersion: v1alpha1, kind: LinkConfig, name: " + link + ", addresses: [{address: 10.0.0.51/24}], routes: [{gateway: 10.0.0.1}]}",
+			}}
+			p.Says(succeeds, lives.ApplyFile, texts...)
+		}
+		applies(false, "ens18", "on the link ens18", "has only eth0")
+		wantConfigs(p, 0)
+		applies(true, "eth0")
+		wantNode(p, "node1", "10.0.0.51")
+	})
+}

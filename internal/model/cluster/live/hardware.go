@@ -74,6 +74,8 @@ type Volume struct {
 // Link is a network interface.
 type Link struct {
 	Name string `json:"name"`
+	// AltNames are its other names, which a config may use, too.
+	AltNames []string `json:"-"`
 	// MAC is the permanent address in lower case with colons. It is empty for a bond, a bridge or a VLAN.
 	MAC string `json:"mac,omitempty"`
 	// Addresses have their prefix lengths. A shared address of control planes is not among them.
