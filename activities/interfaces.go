@@ -215,6 +215,8 @@ type Machines interface {
 	Facts(ctx context.Context, bundle secrets.Value, address string) (live.NodeFacts, error)
 	// Health reads the stage, the services and the volumes of a node. Errors as of Probe; NotYet early in a boot.
 	Health(ctx context.Context, bundle secrets.Value, address string) (live.NodeHealth, error)
+	// Hardware reads the links and disks of a node. Errors as of Probe; NotYet until it has found them.
+	Hardware(ctx context.Context, bundle secrets.Value, address string) (live.Hardware, error)
 	// Config reads the machine config that a node runs. Errors as of Probe; NotYet while it has none.
 	Config(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error)
 	// Encryption reads which of the volumes that a node has opened are encrypted. Errors as of Probe; NotYet early in a boot.

@@ -35,6 +35,8 @@ type Renderer struct {
 	Bases map[cluster.Role]secrets.Value
 	have  map[string]secrets.Value // files by key
 	pool  *cluster.Pool
+	// followed has by name the changes that Follow has found for the records of nodes.
+	followed sync.Map
 	// Recorded is that of the record, if Rec has a stage.
 	Recorded cluster.Pinned
 }
@@ -79,6 +81,7 @@ func (r *Renderer) renderFor(ctx context.Context, rec cluster.Record, req UserDa
 	if err := GroupOf(r.Rec, req.Role, req.Group); err != nil {
 		return secrets.Value{}, "", err
 	}
+	r.follow(&rec, req.Machine)
 	req.Record, req.Bundle = rec, r.Bundle
 	var err error
 	if req.Base, err = r.Base(ctx, req.Role); err != nil {

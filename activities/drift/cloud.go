@@ -111,10 +111,14 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 
 // addFaults adds those of a pool's machines. The comparison of nodes names those that do not answer.
 func (d *Drift) addFaults(ctx context.Context, rec cluster.Record, members []driftplan.GroupMachine, out *CompareCloudResult) error {
+	pool, err := activities.ReadPool(ctx, d.Store, rec.Ref, rec.Spec.Cloud)
+	if err != nil {
+		return err
+	}
 	var names []string
 	for _, m := range members {
 		if m.Joined {
-			names = append(names, m.Name)
+			names, out.Differences = append(names, m.Name), append(out.Differences, poolplan.EntryDrift(rec, pool, m)...)
 		}
 	}
 	found, err := cloudact.MachineFaults(ctx, d.Clouds, rec.Spec.Cloud, rec.Ref, names)

@@ -91,6 +91,9 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 		if err := r.RefuseUnlisted(ctx, t.Node.Name); err != nil {
 			return false, "its entry in the pool cannot be read", err
 		}
+		if err := g.follow(ctx, r, t); err != nil {
+			return false, "its link cannot be read and recorded", err
+		}
 		if err := g.keepNewer(ctx, r, t, f); err != nil {
 			return false, "its versions cannot be kept", err
 		}
@@ -145,6 +148,8 @@ type configChange struct {
 	undrained, refusedAtOnce bool
 	// versions are those of the config that differ from the renderer's.
 	versions cluster.Components
+	// followed means that the config has the present facts of a pool's machine.
+	followed bool
 	// onTrial means that the node may restore its previous config unless keep follows.
 	onTrial bool
 	trials  int
@@ -161,6 +166,22 @@ func (g *configChange) render(ctx context.Context, r *activities.Renderer, t wir
 	if err == nil {
 		g.wanted, g.versions = config, versions
 	}
+	return err
+}
+
+// follow puts the present facts of a pool's machine into the config and the record, once: a trial may move its address to another link.
+func (g *configChange) follow(ctx context.Context, r *activities.Renderer, t wire.UpgradeTarget) error {
+	if g.followed || !r.Rec.Spec.Cloud.HasPool() {
+		return nil
+	}
+	if err := r.Follow(ctx, g.control, t); err != nil {
+		return err
+	}
+	if err := r.RecordFollowed(ctx, t.Node.Name); err != nil {
+		return err
+	}
+	err := g.render(ctx, r, t, g.versions)
+	g.followed = err == nil
 	return err
 }
 

@@ -81,6 +81,11 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 				}
 			}
 		}
+		if n.Problem == "" {
+			if err := r.Follow(ctx, a.Machines, t); err != nil && !fault.Is(err, fault.Unavailable) { // it counts with its recorded link then
+				return err
+			}
+		}
 		versions := in.Wanted
 		if in.Stage != nil { // as ApplyMachineConfig renders it
 			versions = upgradeplan.KeepNewer(versions, r.Rec.Pinned.KubernetesVersion, n.Components())

@@ -15,12 +15,12 @@ type NodeRecord struct {
 	Reused    bool   `json:"reused,omitempty"`
 	// Disk is the identifier of its system disk.
 	Disk string `json:"disk,omitempty"`
-	// Link is the name of its interface in the cluster's network when it was taken, and LinkMAC the permanent address of that.
+	// Link is the name of its interface in the cluster's network when it last got a config, and LinkMAC the permanent address of that.
 	Link    string `json:"link,omitempty"`
 	LinkMAC string `json:"linkMAC,omitempty"`
 	// SAN is the address at which it is dialled, if no interface has that, as behind NAT.
 	SAN string `json:"san,omitempty"`
-	// Flavor and Zone are those for which it was taken, and the values of its labels. They default to those of its group.
+	// Flavor and Zone are the values of its labels: those for which it was taken, or a later zone of its entry. They default to those of its group.
 	Flavor string `json:"flavor,omitempty"`
 	Zone   string `json:"zone,omitempty"`
 	// Installer is the image with which it was to be installed. Its config keeps naming that, so that an upgrade of Talos changes no config.

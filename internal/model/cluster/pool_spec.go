@@ -138,7 +138,8 @@ func (m PoolMachine) patchesID() string {
 	return id.String()
 }
 
-// PatchedDifferently returns the names of the machines whose OwnPatches differ between two stored pools. A machine that a pool lacks has none.
+// PatchedDifferently returns the names of the machines whose OwnPatches or zones differ between two stored pools. A machine that a pool
+// lacks has no patches.
 func PatchedDifferently(a, b Pool) []string {
 	ids := map[string][2]string{}
 	for side, p := range []Pool{a, b} {
@@ -149,11 +150,14 @@ func PatchedDifferently(a, b Pool) []string {
 		}
 	}
 	var out []string
+	zones := map[string]string{}
 	for _, m := range slices.Concat(a.Spec.Machines, b.Spec.Machines) {
-		if both := ids[m.Name]; both[0] != both[1] {
+		zone, had := zones[m.Name]
+		if both, open := ids[m.Name]; open && (both[0] != both[1] || had && zone != m.Zone) {
 			out = append(out, m.Name)
 			delete(ids, m.Name)
 		}
+		zones[m.Name] = m.Zone
 	}
 	return out
 }

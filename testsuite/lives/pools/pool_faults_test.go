@@ -149,17 +149,15 @@ func TestMachineOfAPoolGetsANewMainboard(t *testing.T) {
 	withoutSpare(t, func(p *lives.Pool, group string, nodes []string) {
 		p.World.NewMainboard("node2", newMAC, newUUID)
 		time.Sleep(10 * time.Minute)
-		p.Does("status "+lives.Demo, "node2: its entry has", newMAC, "correct its entry")
+		if p.Does("status "+lives.Demo, "node2: its entry has", newMAC, "correct its entry"); group == lives.Planes {
+			p.Does("status "+lives.Demo, lacksVIP)
+		}
 		p.Says(false, "replace "+lives.Demo+" node2", "node2 stays", newMAC)
 		p.Entry("node2").MAC, p.Entry("node2").UUID = newMAC, newUUID
 		p.Does(lives.ApplyFile)
-		if time.Sleep(10 * time.Minute); group == lives.Planes {
-			p.Does("status "+lives.Demo, "node2: "+lacksVIP)
-			followReplace(p, cluster.MachineName(lives.Demo, group, p.Claim("node2").Use.MachineID))
-		} else {
-			wantHealthy(p, group, nodes...)
-			p.Does("replace " + lives.Demo + " node2")
-		}
+		time.Sleep(10 * time.Minute)
+		wantHealthy(p, group, nodes...)
+		p.Does("replace " + lives.Demo + " node2")
 		time.Sleep(time.Hour) // in which nothing resets it for its first claim
 		wantHealthy(p, group, nodes...)
 		wantConfigs(p, 1, 2, 1, 0)
@@ -237,5 +235,31 @@ func TestFixedAddressOnANewMainboard(t *testing.T) {
 		failsToReplace(p, newMAC, func() { p.Entry("node2").MAC = newMAC })
 		followReplace(p, "node2")
 		wantHealthy(p, lives.Workers, "node2")
+	})
+}
+
+// The zone of an entry reaches its node. What cannot is named.
+func TestEntryOfAMemberChanges(t *testing.T) {
+	lives.OnPool(t, lives.PoolCluster{Planes: 1, Workers: 2, More: ", zones: [r1, r2]"}, lives.Boxes(4), func(p *lives.Pool) {
+		entry := p.Entry("node3")
+		wantZone := func() {
+			p.T.Helper()
+			if got := p.World.NodeObjects(lives.Demo)["node3"].Labels["topology.kubernetes.io/zone"]; got != entry.Zone {
+				p.T.Fatalf("node3 has the zone %s, not %s", got, entry.Zone)
+			}
+		}
+		p.Entry("node2").Zone, entry.Zone = "r1", "r2"
+		p.Does(lives.ApplyFile)
+		entry.Zone, entry.Disk = "r3", "serial:OTHER"
+		rebootsOnly(p, func() {
+			p.Does(lives.ApplyFile, "in the zone r3, which its group does not have", `has the disk "serial:OTHER"`)
+		})
+		wantZone()
+		p.Says(false, checkDrift, string(remedy.SetInPool("node3", "disk", "serial:SYSTEM-3-A")))
+
+		entry.Zone, entry.Disk, p.Cluster.Talos = "r1", "serial:SYSTEM-3-A", lives.NewerTalos
+		p.Does(lives.ApplyFile)
+		wantZone()
+		p.Does(checkDrift)
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives"
@@ -50,15 +49,15 @@ func TestAllControlPlanesGetNewMainboards(t *testing.T) {
 				for _, m := range p.Machines(lives.Planes) {
 					person := p.Reading("status "+lives.Demo, nil)
 					person.Types = func(words []string) string {
-						patch := words[len(words)-1]
-						patchByHand(p, m, patch)
-						p.Entry(m.Name).Patches = []cluster.Source{{Inline: patch}}
+						patchByHand(p, m, words[len(words)-1])
 						return ""
 					}
 					advice.Follow(p.T, person, p.Entry(m.Name).MAC+"; "+lacksVIP, remedy.MoveVIP(m.Private, "10.0.0.204", "eth0"))
 				}
-				p.Does("status "+lives.Demo, "add that patch to its entry")
 				p.Does(lives.ApplyFile)
+				for _, m := range p.Machines(lives.Planes) {
+					p.WantTexts("the config of "+m.Name, m.Config, p.Entry(m.Name).MAC, "link: ichor0")
+				}
 				wantHealthy(p, lives.Planes, p.Names(lives.Planes)...)
 				p.WantEvents(0, world.Deleted, 0)
 			})
@@ -66,21 +65,17 @@ func TestAllControlPlanesGetNewMainboards(t *testing.T) {
 	}
 }
 
-func TestControlPlaneThatCanTakeTheVIPStays(t *testing.T) {
-	for stays, others := range map[string][]string{"node2": {"node1", "node3"}, "node3": {"node2", "node1"}} {
-		t.Run(stays, func(t *testing.T) {
-			lives.OnPool(t, lives.PoolCluster{Planes: 3}, lives.Boxes(3), func(p *lives.Pool) {
-				p.Does(lives.ApplyFile)
-				newBoards(p, others...)
-				p.Does(lives.ApplyFile)
-				p.World.PowerBox(stays, false) // so that it does not lead etcd
-				time.Sleep(time.Minute)
-				p.World.PowerBox(stays, true)
-				time.Sleep(10 * time.Minute)
-				p.Cluster.Planes = 1
-				p.Does(lives.ApplyFile)
-				wantHealthy(p, lives.Planes, stays)
-			})
-		})
-	}
+// Whichever stays, the same change has given it its new link.
+func TestLastControlPlaneCanTakeTheVIP(t *testing.T) {
+	lives.OnPool(t, lives.PoolCluster{Planes: 3}, lives.Boxes(3), func(p *lives.Pool) {
+		p.Does(lives.ApplyFile)
+		newBoards(p, "node1", "node2")
+		p.World.PowerBox("node3", false) // so that it does not lead etcd
+		time.Sleep(time.Minute)
+		p.World.PowerBox("node3", true)
+		time.Sleep(10 * time.Minute)
+		p.Cluster.Planes = 1
+		p.Does(lives.ApplyFile)
+		wantHealthy(p, lives.Planes, p.Names(lives.Planes)[0])
+	})
 }
