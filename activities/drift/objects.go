@@ -54,6 +54,7 @@ func (d *Drift) CompareObjects(ctx context.Context, in CompareObjectsInput) (Com
 	for _, n := range nodes {
 		if group := groupOfNode(rec, n.Name); group != "" {
 			c.add(driftplan.NodeObjectDrift(n.Name, rec.Spec, group, n.Labels, n.Taints)...)
+			c.taints(ctx, group, n)
 		}
 	}
 	for _, m := range rec.Spec.Manifests {
@@ -94,6 +95,19 @@ func (c *objectComparison) add(found ...driftplan.Difference) {
 
 func (c *objectComparison) unknown(what string, err error) {
 	c.out.Unknown = append(c.out.Unknown, wire.Clip(what+": "+err.Error()))
+}
+
+// taints lists those that a node has again. People may have set them, so they are removed only on request.
+func (c *objectComparison) taints(ctx context.Context, group string, n live.KubeNode) {
+	switch former, err := c.formerTaints(ctx, c.rec, group, n); {
+	case err != nil:
+		c.unknown("the taints of node "+n.Name, err)
+	case len(former) > 0:
+		c.add(driftplan.Difference{
+			Where: "node " + n.Name, What: "has the taint " + plan.TaintsText(former) + ", which its group no longer has",
+			Remedy: driftplan.RemedyReapply, Tolerated: true, Check: plan.CheckTaints,
+		})
+	}
 }
 
 // manifest compares the objects of a manifest. People and controllers may have changed them for good reasons, so they

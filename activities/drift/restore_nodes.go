@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 )
 
@@ -18,6 +19,8 @@ type RestoreNodesInput struct {
 	Ref cluster.Ref `json:"ref"`
 	// AllTaints sets the taints of any effect, since etcd has returned to a time when the nodes may not have had them.
 	AllTaints bool `json:"allTaints,omitempty"`
+	// FormerTaints removes those that a node has again although Ichor has taken them off. AllTaints implies it.
+	FormerTaints bool `json:"formerTaints,omitempty"`
 	// Uncordon names nodes whose removal is taken back. With it nothing else is changed.
 	Uncordon []string `json:"uncordon,omitempty"`
 }
@@ -57,7 +60,12 @@ func (d *Drift) RestoreNodes(ctx context.Context, in RestoreNodesInput) (Restore
 		}
 		// Whether a control plane can stay depends on etcd.
 		r := restoration{uncordon: n.Removal && group != cluster.ControlPlaneGroup, release: left, labels: labels, taints: taints}
-		if len(labels)+len(taints) == 0 && !left && !r.uncordon {
+		if in.AllTaints || in.FormerTaints {
+			if r.former, err = d.formerTaints(ctx, rec, group, n); err != nil {
+				return out, err
+			}
+		}
+		if len(labels)+len(taints)+len(r.former) == 0 && !left && !r.uncordon {
 			continue
 		}
 		err = d.Kube.Node(ctx, wire.KubeTarget{Ref: in.Ref}, func(ctx context.Context, api activities.KubeAPI) error { return r.apply(ctx, api, n) })
@@ -71,11 +79,29 @@ func (d *Drift) RestoreNodes(ctx context.Context, in RestoreNodesInput) (Restore
 	return out, nil
 }
 
+// formerTaints returns the taints of a node that Ichor has taken off nodes of its group, and that its config does not have again.
+func (d *Drift) formerTaints(ctx context.Context, rec cluster.Record, group string, n live.KubeNode) ([]cluster.Taint, error) {
+	former := slices.DeleteFunc(slices.Clone(n.Taints), func(t cluster.Taint) bool { return !slices.Contains(rec.Former.Taints[group], t) })
+	if g, _ := plan.GroupNamed(rec.Spec, group); len(activities.WithoutTaints(former, g.Taints)) == 0 {
+		return nil, nil
+	}
+	r, _, err := activities.OpenRenderer(ctx, d.Store, d.Configs, rec.Ref, nil)
+	if err != nil {
+		return nil, err
+	}
+	config, _, err := r.Config(ctx, cluster.RoleWorker, group, n.Name, cluster.Components{})
+	if err != nil {
+		return nil, err
+	}
+	settings, err := d.Configs.NodeSettings(config)
+	return activities.WithoutTaints(former, settings.Taints), err
+}
+
 // restoration is what one Node object needs.
 type restoration struct {
 	uncordon, release bool
 	labels            []cluster.Tag
-	taints            []cluster.Taint
+	taints, former    []cluster.Taint
 }
 
 func (r restoration) apply(ctx context.Context, api activities.KubeAPI, n live.KubeNode) error {
@@ -94,8 +120,8 @@ func (r restoration) apply(ctx context.Context, api activities.KubeAPI, n live.K
 			return err
 		}
 	}
-	if len(r.taints) > 0 {
-		return api.SetTaints(ctx, n.Name, nil, r.taints)
+	if len(r.taints)+len(r.former) > 0 {
+		return api.SetTaints(ctx, n.Name, r.former, r.taints)
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 	tainted := false
 	g.taint = func(ctx context.Context, f live.NodeFacts) (err error) {
 		if !tainted {
-			err = a.taint(ctx, in, r.Rec.Spec, f.Taints, settings.Taints)
+			err = a.taint(ctx, in, r.Rec, f.Taints, settings.Taints)
 			tainted = err == nil
 		}
 		return err

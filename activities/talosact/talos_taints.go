@@ -2,7 +2,9 @@ package talosact
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -15,14 +17,22 @@ import (
 // is not known afterwards. Taints that the running config has are not set again: a controller may
 // have removed them, as network plugins do when they are ready. A node without an object will
 // register with the new taints.
-func (a *Talos) taint(ctx context.Context, in ApplyConfigInput, spec cluster.Spec, running, next []cluster.Taint) error {
+func (a *Talos) taint(ctx context.Context, in ApplyConfigInput, rec cluster.Record, running, next []cluster.Taint) error {
 	if in.Target.Role != cluster.RoleWorker {
 		return nil // Talos sets those of control planes
 	}
-	on := activities.WithoutTaints(taintsOf(spec, in.Target.Group), running)
+	on := activities.WithoutTaints(taintsOf(rec.Spec, in.Target.Group), running)
 	off := activities.WithoutTaints(running, next)
 	if len(on)+len(off) == 0 {
 		return nil
+	}
+	if addFormerTaints(&rec, in.Target.Group, off) {
+		_, err := activities.SwapRecord(ctx, a.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+			return addFormerTaints(rec, in.Target.Group, off), nil
+		})
+		if err != nil {
+			return err
+		}
 	}
 	k, _, err := a.Kube.API(ctx, in.Ref)
 	if err != nil {
@@ -34,6 +44,17 @@ func (a *Talos) taint(ctx context.Context, in ApplyConfigInput, spec cluster.Spe
 		return err
 	}
 	return nil
+}
+
+// addFormerTaints notes taints that are taken off a node of a group, and reports whether the record lacked some.
+func addFormerTaints(rec *cluster.Record, group string, off []cluster.Taint) bool {
+	added := activities.WithoutTaints(off, rec.Former.Taints[group])
+	if len(added) > 0 {
+		all := map[string][]cluster.Taint{}
+		maps.Copy(all, rec.Former.Taints)
+		all[group], rec.Former.Taints = slices.Concat(all[group], added), all
+	}
+	return len(added) > 0
 }
 
 // taintsOf returns the taints that a spec has for a group. Taints in patches of the machine config

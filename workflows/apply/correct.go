@@ -113,7 +113,8 @@ func (a *application) replaceGone(ctx workflow.Context, groups runbook.AnsweredG
 // correctNodes gives nodes the labels and taints that they lack and, if that is wanted, applies all manifests and Secrets
 // again. It comes last, when the record has the wanted spec.
 func (a *application) correctNodes(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &a.Caller, a.Short(stepCorrectNodes), runbook.A.Drift.RestoreNodes, drift.RestoreNodesInput{Ref: a.Ref()})
+	out, err := runbook.Call(ctx, &a.Caller, a.Short(stepCorrectNodes), runbook.A.Drift.RestoreNodes,
+		drift.RestoreNodesInput{Ref: a.Ref(), FormerTaints: a.in.Restore})
 	if err != nil {
 		return runbook.Failed(stepCorrectNodes, err)
 	}

@@ -145,6 +145,8 @@ type Former struct {
 	Backups []string `json:"backups,omitempty"`
 	// Drains are the settings of the groups that are not deleted yet, by name.
 	Drains map[string]DrainSettings `json:"drains,omitempty"`
+	// Taints are those that Ichor has taken off nodes, by group. A restore brings them back.
+	Taints map[string][]Taint `json:"taints,omitempty"`
 	// Keys are base configs of control planes with encryption keys that older snapshots of etcd need.
 	Keys []BaseConfig `json:"keys,omitempty"`
 	// Volumes are what earlier deletions of clusters with this name have kept; see KeptVolumes.
@@ -153,7 +155,7 @@ type Former struct {
 
 // IsZero counts empty lists as none, so that equal records have the same JSON.
 func (f Former) IsZero() bool {
-	return len(f.Images)+len(f.Admins)+len(f.Manifests)+len(f.Addons)+len(f.Backups)+len(f.Drains)+len(f.Keys)+len(f.Volumes) == 0
+	return len(f.Images)+len(f.Admins)+len(f.Manifests)+len(f.Addons)+len(f.Backups)+len(f.Drains)+len(f.Taints)+len(f.Keys)+len(f.Volumes) == 0
 }
 
 // FormerImage is an image that the cluster used, with the fields of Pinned.

@@ -147,3 +147,29 @@ func TestRestoreNodes(t *testing.T) {
 		}
 	})
 }
+
+// A restore brings back the taints of its snapshot. Only those go that Ichor has taken off, and that no config has again.
+func TestFormerTaintsAreRemovedAgain(t *testing.T) {
+	gold, byHand := cluster.Taint{Key: "gold", Effect: "NoSchedule"}, cluster.Taint{Key: "mine", Effect: "NoSchedule"}
+	small.test(t, func(c *scene) {
+		for _, set := range []change{tainted(gold), tainted()} {
+			set(c)
+			c.applyConfig(w1)
+		}
+		leaves := func(in drift.RestoreNodesInput, want ...cluster.Taint) {
+			c.T.Helper()
+			c.must(c.api().SetTaints(c.T.Context(), w1.Node.Name, []cluster.Taint{byHand, gold}, []cluster.Taint{byHand, gold}))
+			in.Ref = ref
+			act(c, c.RestoreNodes, in)
+			equal(c, want, c.NodeObjects(ref.Name)[w1.Node.Name].Taints)
+		}
+		leaves(drift.RestoreNodesInput{}, byHand, gold)
+		const listed = "node demo-worker-a: has the taint gold:NoSchedule, which its group no longer has false"
+		found := driftLines(act(c, c.CompareObjects, drift.CompareObjectsInput{Ref: ref}).Differences)
+		c.want(slices.Contains(found, listed), found)
+		leaves(drift.RestoreNodesInput{AllTaints: true}, byHand)
+		leaves(drift.RestoreNodesInput{FormerTaints: true}, byHand)
+		c.patch("machine: {kubelet: {extraConfig: {registerWithTaints: [{key: gold, effect: NoSchedule}]}}}")
+		leaves(drift.RestoreNodesInput{AllTaints: true}, byHand, gold)
+	})
+}
