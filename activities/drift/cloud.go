@@ -47,6 +47,8 @@ type CompareCloudResult struct {
 	Members bool `json:"members,omitempty"`
 	// Gone are the machines of node groups that were deleted without Ichor.
 	Gone []driftplan.GroupMachine `json:"gone,omitempty"`
+	// Strays are the Ready nodes with the tags of a group that does not know them.
+	Strays []driftplan.GroupMachine `json:"strays,omitempty"`
 	// LeftEtcd names the control planes that stay out of the endpoint, as after an interrupted replacement. Their API servers
 	// would pass the check of a load balancer, and fail requests.
 	LeftEtcd []string `json:"leftEtcd,omitempty"`
@@ -99,6 +101,7 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 			out.Gone = append(out.Gone, m)
 		}
 	}
+	d.addStrays(ctx, in, machines, &out)
 	infra, ok := p.(cloud.Infrastructure)
 	if !ok {
 		return out, d.addFaults(ctx, rec, in.Members, &out)

@@ -191,6 +191,12 @@ func (c *check) cloud(ctx workflow.Context) part {
 	for i, d := range out.Differences {
 		out.Differences[i].Early = d.Correctable
 	}
+	for _, m := range out.Strays {
+		out.Differences = append(out.Differences, driftplan.Difference{
+			Where: "node " + m.Name, What: "is Ready, but its group does not know it, so no change reaches it", Blocks: true,
+			Remedy: "to adopt it: " + remedy.AdoptMachines(runbook.TemporalOf(ctx), cluster.GroupID(c.rec.Ref.Name, m.Group), remedy.File),
+		})
+	}
 	return part{out.Differences, out.Unknown}
 }
 

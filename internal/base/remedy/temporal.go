@@ -21,6 +21,11 @@ func Terminate(at Temporal, workflowID string) Remedy {
 	return at.command("workflow", "terminate", "--workflow-id", workflowID)
 }
 
+// AdoptMachines starts the workflow of a node group anew, which makes all machines with its tags members.
+func AdoptMachines(at Temporal, workflowID, file string) Remedy {
+	return Terminate(at, workflowID) + " && " + StartGroups(file)
+}
+
 // StartUnderLock starts a workflow under the id that its input implies, after it was refused under another.
 func StartUnderLock(at Temporal, workflowType, taskQueue, workflowID string) Remedy {
 	return at.command("workflow", "start", "--type", workflowType, "--task-queue", taskQueue, "--workflow-id", workflowID,
