@@ -44,6 +44,7 @@ func order(a *application, c *change) phases {
 		{in: changing, do: c.members.recordAhead},
 		{in: changing, do: c.network.open},
 		{in: changing, step: stepRemoveFailed, when: c.members.hasFailedAdditions, do: c.members.removeFailedAdditions},
+		{in: changing, step: stepReplace, when: c.round.shrinksFirst, do: c.members.finish, last: true},
 		{in: changing, step: stepGrow, when: c.members.lacksControlPlanes, do: c.members.grow},
 		{in: changing, do: c.round.changeNodes}, // the stages of Talos, Kubernetes and machine configs
 		{in: changing, when: pods.changesMetadata, do: pods.keepControllers},

@@ -162,7 +162,7 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	p.PlanProgress.Done = 0
 	configs := p.Cluster.Resolved.ConfigChanged || p.State.NewIssuer || p.drifted(to)
 	p.PlanProgress.Plan = upgradeplan.PlanUpgrade(from, to, p.Cluster.Observed, configs, p.Cluster.Resolved.Rules, *p.Strategy)
-	p.passOverUnreachable(from, to, configs)
+	p.passOverUnreachable(ctx, from, to, configs)
 	if p.isUnchecked() {
 		p.State.Fix = p.fixKind()
 	}
@@ -277,8 +277,11 @@ func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]upgradeplan.
 	if !p.PlanProgress.Plan.MayInterruptAPI(p.Cluster.Observed) {
 		strategy.SingleControlPlane = true // there is no outage to consent to
 	}
-	nodes := p.Cluster.Targets(func(m api.MemberStatus) bool { return !p.Cluster.IsLeftOut(m.ID) })
 	_, leaving := p.members.failedAdditions()
+	leaving = append(leaving, leavingFirst(p.members)...)
+	nodes := p.Cluster.Targets(func(m api.MemberStatus) bool {
+		return !p.Cluster.IsLeftOut(m.ID) && !slices.Contains(leaving, m.Name) && !slices.Contains(p.State.Unreachable, m.Name)
+	})
 	out, err := p.Book.CheckUpgrade(ctx, p.Book.Waiting("pre-flight checks", p.Book.Timing().Joined),
 		preflight.CheckUpgradeInput{
 			Ref: p.Book.Ref(), Nodes: nodes, Stages: p.PlanProgress.Plan.Steps(), Last: p.Cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
@@ -295,7 +298,7 @@ func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]upgradeplan.
 	if !p.State.Begun {
 		p.Warnings = slices.Clone(p.losses)
 	}
-	for _, w := range append(out.Warnings, p.failingMachines()...) {
+	for _, w := range slices.Concat(out.Warnings, p.failingMachines(), p.unreachableWarnings()) {
 		if !slices.Contains(p.Warnings, w) {
 			p.Warnings = append(p.Warnings, w)
 		}

@@ -13,18 +13,18 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// passOverUnreachable plans without the nodes whose state is not known, if the change only makes up for dead machines and no other node needs work.
-// Such a node can often be replaced or removed only after that change. One that goes silent later is not passed over: the change may be the cause.
-func (p *planner) passOverUnreachable(from, to plan.Versions, configs bool) {
-	r := p.Cluster.Resolved
-	if !p.State.Begun {
+// passOverUnreachable plans without the nodes whose state is not known, if the change needs none of them. Such a node can often be replaced or
+// removed only after a change. One that goes silent later is not passed over: the change may be the cause.
+func (p *planner) passOverUnreachable(ctx workflow.Context, from, to plan.Versions, configs bool) {
+	r, first := p.Cluster.Resolved, !p.State.Begun
+	if first {
 		p.State.Unreachable = nil
 	}
-	first := !p.State.Begun && from == to && poolplan.OnlyResizes(r.Record.Spec, r.Spec)
-	var others, unknown []upgradeplan.UpgradeNode
+	var others []upgradeplan.UpgradeNode
+	var unknown []string
 	for _, n := range p.Cluster.Observed {
 		if n.Problem != "" && (first || slices.Contains(p.State.Unreachable, n.Name)) {
-			unknown = append(unknown, n)
+			unknown = append(unknown, n.Name)
 		} else {
 			others = append(others, n)
 		}
@@ -33,20 +33,76 @@ func (p *planner) passOverUnreachable(from, to plan.Versions, configs bool) {
 		return
 	}
 	rest := upgradeplan.PlanUpgrade(from, to, others, configs, r.Rules, *p.Strategy)
-	if first && len(rest.Stages)+len(rest.Refusals) > 0 {
+	spared := from == to && poolplan.OnlyResizes(r.Record.Spec, r.Spec) && len(rest.Stages)+len(rest.Refusals) == 0
+	if runbook.Since(ctx, runbook.Release3) && (!first || !spared) {
+		rest = rest.WithMachinesOf(p.PlanProgress.Plan)
+		spared = p.demand(from != to).Spares(p.Cluster.Observed, rest)
+	}
+	if first && !spared {
 		return
 	}
 	p.PlanProgress.Plan = rest
-	for _, n := range unknown {
-		if first {
-			p.State.Unreachable = append(p.State.Unreachable, n.Name)
-			p.Warnings = append(p.Warnings,
-				plan.Refusal{Field: n.Name, Reason: "is unreachable, and was not compared with the spec: " + n.Problem})
-		}
+	if first {
+		p.State.Unreachable = unknown
+		p.Warnings = append(p.Warnings, p.unreachableWarnings()...)
 	}
 }
 
-// resizeDespite takes the error of a plan. If that is a refusal and a node of a pool is unreachable, it records the pool and each lower min: the
+// demand is that of the change. versions says that it has others than the record.
+func (p *planner) demand(versions bool) upgradeplan.Demand {
+	was, want := p.Cluster.Resolved.Record, p.Cluster.Resolved.Spec
+	d := upgradeplan.Demand{
+		Versions: versions, Groups: plan.ReconfiguredGroups(was.Spec, want), Pool: !activities.SamePool(was.Spec, want),
+		Unfinished: activities.IsUnfinished(was), InPlace: len(reinstalledGroups(p.Cluster)) > 0,
+		Leaving: surplusPlanes(p.members),
+	}
+	d.Planes = len(d.Leaving) == 0 && p.members.changesControlPlanes() || p.State.KineRecorded || len(p.State.Reconnected) > 0
+	return d
+}
+
+// unreachableWarnings name the nodes that the plan passes over.
+func (p *planner) unreachableWarnings() (out []plan.Refusal) {
+	for _, n := range p.Cluster.Observed {
+		if n.Problem != "" && slices.Contains(p.State.Unreachable, n.Name) {
+			out = append(out, plan.Refusal{Field: n.Name, Reason: "is unreachable, and was not compared with the spec: " + n.Problem})
+		}
+	}
+	return out
+}
+
+// surplusPlanes are the machine ids of the control planes that a change removes, unless it also replaces some.
+func surplusPlanes(m *membership) (ids []string) {
+	all := m.controlPlaneStates()
+	stay := staying(all, m.wantedControlPlanes(all))
+	for _, c := range all {
+		if c.Former {
+			return nil
+		}
+		if !slices.Contains(stay, c) {
+			ids = append(ids, c.ID)
+		}
+	}
+	return ids
+}
+
+// leavingFirst names the control planes that are removed before the stages. Those would wait for one of them that is unreachable.
+func leavingFirst(m *membership) (names []string) {
+	unreachable := false
+	for _, id := range surplusPlanes(m) {
+		member, _ := m.Book.FindMember(id)
+		names, unreachable = append(names, member.Name), unreachable || slices.Contains(m.State.Unreachable, member.Name)
+	}
+	if !unreachable || len(m.PlanProgress.Plan.Stages) == 0 {
+		return nil
+	}
+	return names
+}
+
+func (r *round) shrinksFirst(ctx workflow.Context) bool {
+	return len(leavingFirst(r.members)) > 0 && runbook.Since(ctx, runbook.Release3) && r.members.pending()
+}
+
+// resizeDespite takes the error of a plan. If that is a refusal and a node is unreachable, it records the pool and each lower min: the
 // rest of the change waits for that node, which may be replaced or removed only with those.
 func (p *planner) resizeDespite(ctx workflow.Context, refusal error) error {
 	was, want := p.Cluster.Resolved.Record, p.Cluster.Resolved.Spec
@@ -57,11 +113,14 @@ func (p *planner) resizeDespite(ctx workflow.Context, refusal error) error {
 		}
 	}
 	refused := runbook.KindOf(refusal) == fault.Unsafe && len(p.PlanProgress.Plan.Refusals) > 0 && !p.PlanOnly && !p.State.Begun
-	if !refused || len(in.Answering) == len(p.Cluster.Observed) || !want.Cloud.HasPool() {
+	passedOver := len(p.State.Unreachable) > 0 && !want.Cloud.HasPool()
+	if !refused || passedOver || len(in.Answering) == len(p.Cluster.Observed) {
 		return refusal
 	}
-	if err := p.resize(ctx, in); err != nil {
-		return err
+	if want.Cloud.HasPool() || len(in.Min) > 0 && runbook.Since(ctx, runbook.Release3) {
+		if err := p.resize(ctx, in); err != nil {
+			return err
+		}
 	}
 	rec := p.Cluster.Resolved.Record
 	return p.refuse(poolplan.Resized(was.Spec, rec.Spec) + poolplan.WaysPastUnreachable(rec, want, p.Cluster.Observed) + "; the change is refused: ")

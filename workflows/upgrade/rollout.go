@@ -84,6 +84,11 @@ func (r *rollout) run(ctx workflow.Context, stage upgradeplan.Stage, want wire.P
 		if err != nil {
 			return err
 		}
+		if work != api.WorkReplace && runbook.Since(ctx, runbook.Release3) { // the plan has passed over these
+			seen = slices.DeleteFunc(seen, func(n upgradeplan.UpgradeNode) bool {
+				return n.Problem != "" && slices.Contains(r.State.Unreachable, n.Name)
+			})
+		}
 		r.PlanProgress.nodes, r.PlanProgress.work = r.outdated(stage, work, seen), work
 		r.serves = slices.ContainsFunc(seen, func(n upgradeplan.UpgradeNode) bool { return n.NodeReady })
 		if len(r.PlanProgress.nodes) == 0 {

@@ -171,6 +171,17 @@ func ReplacedGroups(was, want cluster.Spec) []string {
 	return out
 }
 
+// ReconfiguredGroups returns the names of the groups whose running nodes get another config or system. An empty name stands for all.
+func ReconfiguredGroups(was, want cluster.Spec) []string {
+	var out []string
+	for _, d := range compareSpecs(was, want) {
+		if d.rule.effect == EffectConfig || d.rule.effect == EffectReboot {
+			out = append(out, d.group)
+		}
+	}
+	return out
+}
+
 // ImmutableChanges returns the fields in which the wanted spec differs from the recorded one and which
 // no upgrade can change. Groups have their index in the wanted spec.
 func ImmutableChanges(was, want cluster.Spec) []Refusal {

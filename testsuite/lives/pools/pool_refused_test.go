@@ -67,7 +67,7 @@ func TestRecordedPoolLetsNoRefusedChangeThrough(t *testing.T) {
 		p.Does(lives.ApplyFile)
 		p.World.PowerBox("node2", false)
 		addNode4(p)
-		p.Cluster.MorePlanes = `, patches: [{inline: "machine: {sysctls: {vm.swappiness: '7'}}"}]`
+		p.Cluster.Datastore = fixedWorkers(1, ", labels: {judged: untried}")
 		wantNothingDone(p, func() {
 			p.Says(false, lives.ApplyFile, "recorded only the pool")
 			p.Says(false, lives.ApplyFile, "nothing was changed; if node2 does not come back")

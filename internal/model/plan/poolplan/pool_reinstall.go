@@ -70,9 +70,6 @@ func WaysPastUnreachable(rec cluster.Record, want cluster.Spec, nodes []upgradep
 			do = remedy.RemoveDead(rec.Ref.Name, n.Group, n.Machine)
 			size[n.Group]--
 		}
-		if n.Role == cluster.RoleControlPlane && size[n.Group] > want.ControlPlane.Replicas {
-			do += " (fewer control planes wait for the rest of the change: leave that out, or, if it has begun, add a machine for now)"
-		}
 		out = append(out, fmt.Sprintf("; if %s does not come back, run: %s", n.Name, do))
 	}
 	return strings.Join(out, "")

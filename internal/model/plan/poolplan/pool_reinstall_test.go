@@ -54,7 +54,7 @@ func TestWaysPastUnreachable(t *testing.T) {
 		node("a", "worker", cluster.RoleWorker, "silent"), node("b", "worker", cluster.RoleWorker, "silent"),
 		node("c", "cp", cluster.RoleControlPlane, "silent"), node("d", "cp", cluster.RoleControlPlane, ""), node("e", "cp", cluster.RoleControlPlane, ""),
 	})
-	for _, text := range []string{"ichor scale demo/worker --delete a", "ichor replace demo demo-worker-b;", "ichor replace demo demo-cp-c (fewer"} {
+	for _, text := range []string{"ichor scale demo/worker --delete a", "ichor replace demo demo-worker-b;", "ichor replace demo demo-cp-c"} {
 		if !strings.Contains(got, text) {
 			t.Errorf("%q lacks %q", got, text)
 		}
