@@ -55,6 +55,8 @@ type GroupMember struct {
 	// Stopped says that the cloud has stopped the machine, and Leased which workflow works on it.
 	Stopped bool   `json:"stopped,omitempty"`
 	Leased  string `json:"leased,omitempty"`
+	// Lost says that the cloud does not have the machine of a control plane any more.
+	Lost bool `json:"lost,omitempty"`
 	// CloudID is only read by activities.
 	CloudID string `json:"-"`
 }

@@ -206,7 +206,7 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 			ID: m.ID, Name: m.Name, Role: m.Role, Phase: string(m.Phase), Address: m.Address, Private: m.Private, Surge: m.Surge, Kept: m.Kept,
 			CreatedWith: m.CreatedWith, CloudID: m.CloudID,
 			Overdue: m.Overdue, Note: m.Note, Stopped: m.CloudState == cloud.MachineStopped, Leased: holder, Survivor: m.Survivor,
-			Adopted: m.Adopted,
+			Adopted: m.Adopted, Lost: m.Lost,
 		})
 	}
 	slices.SortFunc(out.Members, func(a, b activities.GroupMember) int { return cmp.Compare(a.Name, b.Name) })

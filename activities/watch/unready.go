@@ -3,6 +3,7 @@ package watch
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/ichor-project/ichor/activities"
@@ -96,6 +97,9 @@ func (w *Watch) findVolumes(ctx context.Context, rec cluster.Record, groups []re
 	var replaced []string
 	for _, g := range groups {
 		for _, n := range g.NotReady {
+			if n.Gone { // and so are its volumes
+				continue
+			}
 			if !g.Reboots {
 				replaced = append(replaced, n.Name)
 			}
@@ -154,8 +158,8 @@ func (w *Watch) repairGroup(
 	case state.Blocked != "":
 		g.Held = "is blocked"
 	}
-	for _, m := range state.Members {
-		if !m.IsReady() || m.Surge || m.Kept {
+	for _, m := range withRecorded(rec, name, state.Members) {
+		if !m.IsReady() && !m.Lost || m.Surge || m.Kept {
 			continue
 		}
 		g.Size++
@@ -163,15 +167,28 @@ func (w *Watch) repairGroup(
 		if exists && n.Ready {
 			continue
 		}
-		down := repairplan.RepairNode{ID: m.ID, Name: m.Name, Address: m.Address, Private: m.Private, Off: m.Stopped}
-		down.Starts = m.Stopped && !catalog.Of(rec.Spec.Cloud).NoPowerControl
-		if (m.Survivor && rec.Survivors.Since.IsZero() || lossy && !exists) && !rec.DrainOf(name).DeleteLocalVolumes {
+		down := repairplan.RepairNode{ID: m.ID, Name: m.Name, Address: m.Address, Private: m.Private, Off: m.Stopped && !m.Lost, Gone: m.Lost}
+		down.Starts = down.Off && !catalog.Of(rec.Spec.Cloud).NoPowerControl
+		if (m.Survivor && rec.Survivors.Since.IsZero() || lossy && !exists) && !m.Lost && !rec.DrainOf(name).DeleteLocalVolumes {
 			down.Volumes = repairplan.UnlistedClaims
 		}
-		down.Held = heldBecause(rec, n, m.Leased, m.Stopped)
+		down.Held = heldBecause(rec, n, m.Leased, down.Off)
 		g.NotReady = append(g.NotReady, down)
 	}
 	return g
+}
+
+// withRecorded adds to the members of a group the recorded control planes that it is short of: they were lost while it did not run.
+func withRecorded(rec cluster.Record, group string, members []activities.GroupMember) []activities.GroupMember {
+	if group != cluster.ControlPlaneGroup || len(members) >= len(rec.ControlPlanes) {
+		return members
+	}
+	for _, n := range rec.ControlPlanes {
+		if !slices.ContainsFunc(members, func(m activities.GroupMember) bool { return m.ID == n.MachineID }) {
+			members = append(members, activities.GroupMember{ID: n.MachineID, Name: n.Name, Phase: "ready", Address: n.Address, Private: n.Private})
+		}
+	}
+	return members
 }
 
 // heldBecause returns why repair leaves a node alone, if it does. leased is the workflow that holds its lease.

@@ -258,6 +258,11 @@ func (m MemberStatus) Ready() bool { return m.Phase == MemberReady && m.NotReady
 // Ready. The note says which.
 func (m MemberStatus) Degraded() bool { return m.Phase == MemberReady && !m.Ready() && !m.Kept }
 
+// NeedsRepair reports whether RepairNodes looks after the member: it is degraded, or a control plane whose machine is gone.
+func (m MemberStatus) NeedsRepair() bool {
+	return m.Degraded() || m.Lost && m.Phase == MemberFailed && !m.Kept
+}
+
 // Leaving reports whether the machine is being removed, or is gone.
 func (m MemberStatus) Leaving() bool {
 	return m.Phase == MemberDraining || m.Phase == MemberDeleting || m.Phase == MemberGone

@@ -31,7 +31,7 @@ type comparison struct {
 // compareWithCloud starts a comparison with the cloud when one is due.
 func (c *comparison) compareWithCloud(now time.Time) {
 	every := c.Timing().Reconcile
-	if every <= 0 || c.comparing || !c.state.Settled {
+	if every <= 0 || c.comparing || !c.isWatched() {
 		return
 	}
 	if c.state.Inspected.IsZero() {

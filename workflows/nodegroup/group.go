@@ -26,10 +26,13 @@ type group struct {
 	adopting, lostTarget bool
 	// requestApplied says that a request was applied since the memo was last written.
 	requestApplied bool
-	// replacesFirstNodes is false in runs that began before runbook.Release3. There a first worker node that loses its machine fails.
+	// replacesFirstNodes is false in runs that began before runbook.Release3. There a first worker node that loses its machine fails,
+	// and no member is watched before all first ones have been ready.
 	replacesFirstNodes bool
 	// asksConsent is false in runs that began before runbook.Release3. There a removal by hand is the consent to any loss.
 	asksConsent bool
+	// stalled says that hasStalled was true in this run.
+	stalled bool
 	// watchBegan is when the last watch of the ready nodes began in this run.
 	watchBegan time.Time
 	// agreed is the last comparison with the cloud, if it has found nothing to do. delegated is the one that the monitor repeats.

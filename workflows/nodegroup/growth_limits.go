@@ -132,7 +132,7 @@ func (l *growthLimits) lacksRoom(m *api.Member) bool {
 // to the group's min, unless the group is paused or backs off. The autoscaler itself
 // deletes or requests again what failed for it.
 func (l *growthLimits) retryFailedAndKeepMin(now time.Time) {
-	if l.state.Paused != nil || l.state.Ending || !l.state.Settled || l.in.Role != cluster.RoleWorker || l.isBackingOff(now) {
+	if l.state.Paused != nil || l.state.Ending || !l.isWatched() || l.in.Role != cluster.RoleWorker || l.isBackingOff(now) {
 		return
 	}
 	for _, m := range l.state.Members {

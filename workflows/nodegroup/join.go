@@ -131,11 +131,13 @@ func (w *joinWatch) advance(ctx workflow.Context, m *api.Member, f wire.MemberFa
 	}
 }
 
-// wasDown reports whether an adopted machine that is stopped, or has a node, has had the time of a new one to become ready. It has failed while
-// the group did not run then, so it counts as having been ready, and RepairNodes looks after it. A creation or recovery judges its own
-// control planes and stopped machines.
+// wasDown reports whether an adopted machine has had the time of a new one to become ready. It has failed while the group did not run then, so
+// it counts as having been ready, and RepairNodes looks after it. A creation or recovery judges its own control planes, and machines without
+// a node. A control plane that runs without a node may be that of a restore.
 func (w *joinWatch) wasDown(now time.Time, m *api.Member, f wire.MemberFact) bool {
-	down := f.Joined && w.in.Role == cluster.RoleWorker || (f.Joined || f.State == cloud.MachineStopped) && !w.in.BeforeAPI && !m.Kept
+	worker := w.in.Role == cluster.RoleWorker
+	seen := f.Joined || f.State == cloud.MachineStopped || worker && !w.nodesUnreadable && f.State != cloud.MachineUnknown
+	down := f.Joined && worker || seen && !w.in.BeforeAPI && !m.Kept
 	return down && m.Adopted && m.Discovered && w.in.Standalone == nil && now.Sub(afterOutage(m, m.Accepted)) > w.Timing().Provision
 }
 

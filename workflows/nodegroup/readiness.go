@@ -31,9 +31,20 @@ type readiness struct {
 	nodeWatchFailures int
 }
 
+// isWatched reports whether the group watches and repairs its members, and keeps its min. That begins when all first members have been ready,
+// or when some have and another is not expected any more.
+func (g *group) isWatched() bool { return g.state.Settled || g.stalled }
+
+// hasStalled reports whether a first member has failed, or is adopted and has had the time of a new one, beside one that has been ready.
+func (g *group) hasStalled(now time.Time) bool {
+	return g.replacesFirstNodes && len(g.readyNodeNames()) > 0 && slices.ContainsFunc(g.state.Members, func(m *api.Member) bool {
+		return m.Origin == "" && (m.Phase == api.MemberFailed || m.Adopted && now.Sub(m.Accepted) > g.Timing().Provision)
+	})
+}
+
 // watchReadyNodes starts the watch of nodes that have been ready.
 func (w *readiness) watchReadyNodes() {
-	if w.watchingNodes || !w.state.Settled || w.kubeTarget().None || len(w.readyNodeNames()) == 0 {
+	if w.watchingNodes || !w.isWatched() || w.kubeTarget().None || len(w.readyNodeNames()) == 0 {
 		return
 	}
 	w.watchingNodes = true

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // repairs has RepairNodes run while a node of the group is not ready. That workflow looks after all groups of the
@@ -19,16 +20,21 @@ type repairs struct {
 	// starting says that the start has no answer yet, started is when it was last requested in this run.
 	starting bool
 	started  time.Time
+	// lacksPlane says that the group has begun without the machine of a recorded control plane.
+	lacksPlane bool
 }
 
 // startRepairs starts RepairNodes when a node has become not ready, and again with each comparison with the cloud: the
 // workflow may have ended while the node was not ready, for example because the cluster's spec had no repair.
 func (r *repairs) startRepairs(ctx workflow.Context) {
 	now := workflow.Now(ctx)
-	due := slices.ContainsFunc(r.state.Members, func(m *api.Member) bool {
-		return m.Degraded() && m.Lease == nil && (m.NotReady.After(r.started) || r.state.LastCompared.After(r.started))
+	// A control plane without a machine is replaced only beside others that may have quorum.
+	replaceable := len(r.readyNodeNames()) > 1 && runbook.Since(ctx, runbook.Release3)
+	due := replaceable && r.lacksPlane && r.started.IsZero() || slices.ContainsFunc(r.state.Members, func(m *api.Member) bool {
+		fresh := m.NotReady.After(r.started) || r.state.LastCompared.After(r.started) || m.Lost && m.Since.After(r.started)
+		return m.NeedsRepair() && (replaceable || !m.Lost) && m.Lease == nil && fresh
 	})
-	if !due || r.starting || r.in.Standalone != nil || !r.state.Settled {
+	if !due || r.starting || r.in.Standalone != nil || !r.isWatched() {
 		return
 	}
 	r.starting, r.started = true, now

@@ -76,6 +76,7 @@ func (r *run) findCutOffRestore(ctx workflow.Context) {
 	if err != nil || rec.Ref != r.in.Cluster {
 		return
 	}
+	r.repairs.lacksPlane = len(r.state.Members) < len(rec.ControlPlanes)
 	var added []*api.Member
 	for _, m := range r.state.Members {
 		if !slices.ContainsFunc(rec.ControlPlanes, func(n cluster.NodeAddress) bool { return n.MachineID == m.ID }) {

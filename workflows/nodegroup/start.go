@@ -125,7 +125,7 @@ func (g *group) initMembers(now time.Time) {
 	for g.isNew && g.targetSize() < g.in.Target {
 		g.addMember(now, api.GroupMember{Accepted: now})
 	}
-	g.isNew = false
+	g.isNew, g.stalled = false, g.stalled || g.hasStalled(now)
 	settled := true
 	for _, m := range g.state.Members {
 		if m.Instance == "" && m.Counted() {

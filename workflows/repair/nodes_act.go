@@ -134,7 +134,7 @@ func (r *nodeRepairs) ask(ctx workflow.Context, step repairplan.RepairStep) erro
 	switch {
 	case err != nil:
 		return err
-	case node.Silent:
+	case node.Silent, step.Node.Gone && node.Problem != "": // another machine may have its address
 		r.state = r.state.Unanswered(step)
 	default:
 		r.state = r.state.Answering(step)

@@ -56,6 +56,8 @@ type RepairNode struct {
 	Held string `json:"held,omitempty"`
 	// Off says that its machine is stopped, so that it cannot be rebooted.
 	Off bool `json:"off,omitempty"`
+	// Gone says that the cloud does not have its machine any more.
+	Gone bool `json:"gone,omitempty"`
 	// Starts says that its machine is stopped, and that its cloud can start it.
 	Starts bool `json:"starts,omitempty"`
 	// Volumes names the data that may be only on its disk. Such a node is not replaced unasked.

@@ -17,7 +17,7 @@ import (
 // RepairNodes runs only while a node is not ready.
 func (s *ClusterStatus) addRepairs(ctx context.Context, t client.Client) {
 	if s.misplaced.Has(cluster.RepairID(s.Cluster.Name)) || !slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool {
-		return slices.ContainsFunc(g.Members, func(m api.GroupMember) bool { return m.Degraded() })
+		return slices.ContainsFunc(g.Members, func(m api.GroupMember) bool { return m.NeedsRepair() })
 	}) {
 		return
 	}
@@ -39,7 +39,7 @@ func noteRepairs(groups []api.GroupStatus, notes []repairplan.RepairNote) {
 		for i := range g.Members {
 			m := &g.Members[i]
 			at := slices.IndexFunc(notes, func(n repairplan.RepairNote) bool { return n.Node == m.Name })
-			if at >= 0 && m.Degraded() {
+			if at >= 0 && m.NeedsRepair() {
 				m.Note, m.Holds = m.Note+"; "+notes[at].Text, notes[at].Lose
 			}
 		}
