@@ -171,22 +171,6 @@ func (v EtcdState) healthy(except string) int {
 	return n
 }
 
-// Compare returns members that are none of the given machines, and machines that are no member.
-func (v EtcdState) Compare(machines []string) (unknown, absent []string) {
-	members := slices.Concat(v.Voters, v.Learners)
-	for _, m := range members {
-		if !slices.Contains(machines, m) {
-			unknown = append(unknown, m)
-		}
-	}
-	for _, m := range machines {
-		if !slices.Contains(members, m) {
-			absent = append(absent, m)
-		}
-	}
-	return unknown, absent
-}
-
 // WaitEtcdInput names the control planes that must all be voters.
 type WaitEtcdInput struct {
 	Ref   cluster.Ref           `json:"ref"`
@@ -244,6 +228,8 @@ type EtcdGateInput struct {
 	Leaving string               `json:"leaving,omitempty"`
 	// Permanently means that Leaving will not come back, so that of two members one may leave.
 	Permanently bool `json:"forGood,omitempty"`
+	// Down are the names of those whose nodes were not ready before. While they do not answer, a leader of the others is enough.
+	Down []string `json:"down,omitempty"`
 	// Single consents to the outage of the only control plane.
 	Single bool `json:"single,omitempty"`
 	// Broken means that Leaving was found broken and is to be repaired, so that others may be broken in the same way.
@@ -404,7 +390,11 @@ func (v EtcdState) losesNothing(in EtcdGateInput) bool {
 // unhealthy returns why etcd is not healthy, apart from the leaving node; empty when it is.
 func (v EtcdState) unhealthy(in EtcdGateInput) string {
 	for _, name := range activities.NodeNames(in.Nodes) {
-		if why, ok := v.Silent[name]; ok && name != in.Leaving {
+		if why, ok := v.Silent[name]; ok && name != in.Leaving && !v.isDead(name, in.Down) {
+			if i := slices.IndexFunc(v.Voters, func(name string) bool { return v.isDead(name, in.Down) }); i >= 0 {
+				why += "; etcd may admit no member while " + v.Voters[i] + " is down, so if this lasts, cancel this operation and run: " +
+					string(remedy.ReplaceMember(in.Ref.Name, v.Voters[i]))
+			}
 			return name + ": " + why
 		}
 	}
@@ -415,7 +405,7 @@ func (v EtcdState) unhealthy(in EtcdGateInput) string {
 		return "there is no leader"
 	}
 	unknown, absent := v.Compare(activities.NodeNames(in.Nodes))
-	absent = slices.DeleteFunc(absent, func(name string) bool { return name == in.Leaving })
+	absent = slices.DeleteFunc(absent, func(name string) bool { return name == in.Leaving || v.isDead(name, in.Down) })
 	switch {
 	case v.Split != "":
 		return v.Split

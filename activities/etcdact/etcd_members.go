@@ -27,6 +27,8 @@ type RemoveEtcdMemberInput struct {
 	Alive bool `json:"alive,omitempty"`
 	// New means that it may never have joined, and that etcd may still be starting. The others need no quorum to spare unless it has.
 	New bool `json:"new,omitempty"`
+	// Down are the names of others whose nodes are not ready. A learner among them that does not answer is removed, too: etcd admits no second one.
+	Down []string `json:"down,omitempty"`
 	// Volumes is the check that its node has to pass first; nil for none.
 	Volumes *activities.VolumeCheck `json:"volumes,omitempty"`
 }
@@ -35,13 +37,20 @@ type RemoveEtcdMemberInput struct {
 type EtcdRemoval struct {
 	// ReadOnly says that an alarm makes etcd reject writes, so that no node can be drained.
 	ReadOnly bool `json:"readOnly,omitempty"`
+	// Surplus says that the member does not vote, and that the others are as many as the cluster needs. etcd may admit no other in its place.
+	Surplus bool `json:"surplus,omitempty"`
 }
 
 // PrepareEtcdRemoval returns when RemoveEtcdMember would remove the member. It only disarms the alarms of members that have been removed.
 // Errors: those of RemoveEtcdMember; Unsafe for a machine of a pool that must not be reset.
 func (e *Etcd) PrepareEtcdRemoval(ctx context.Context, in RemoveEtcdMemberInput) (out EtcdRemoval, err error) {
+	rec, _, err := activities.ReadRecord(ctx, e.Store, in.Ref)
+	if err != nil {
+		return out, err
+	}
 	err = e.whileSpared(ctx, in, func(_ context.Context, _ secrets.Value, v EtcdState) (bool, string, error) {
 		out.ReadOnly = len(v.Alarms) > 0
+		out.Surplus = !slices.Contains(v.Voters, in.Name) && len(v.Voters) >= max(rec.Spec.ControlPlane.Replicas, 3) && len(v.Voters)%2 == 1
 		return true, "etcd can spare " + in.Name, nil
 	})
 	if err != nil || e.Kube == nil {
@@ -69,6 +78,10 @@ func (e *Etcd) RemoveEtcdMember(ctx context.Context, in RemoveEtcdMemberInput) e
 		return err
 	}
 	return e.whileSpared(ctx, in, func(ctx context.Context, bundle secrets.Value, v EtcdState) (bool, string, error) {
+		if i := slices.IndexFunc(v.Learners, func(name string) bool { return v.isDead(name, in.Down) }); i >= 0 {
+			peer, id, _ := v.peer(v.Learners[i])
+			return e.removeByID(ctx, bundle, in, peer, id)
+		}
 		peer, id, found := v.peer(in.Name)
 		switch {
 		case !found && v.isCorrupt(v.Leader):
@@ -85,17 +98,22 @@ func (e *Etcd) RemoveEtcdMember(ctx context.Context, in RemoveEtcdMemberInput) e
 				return false, in.Name + " was asked to leave", err
 			}
 		}
-		err := e.Machines.RemoveMember(ctx, bundle, address(in.Nodes, peer), id)
-		switch {
-		case fault.Is(err, fault.Ambiguous):
-			err = nil // the next check shows whether it was removed
-		case fault.Is(err, fault.Unsafe):
-			// The others have quorum, so this passes: etcd also refuses for five seconds after a member has connected, which one
-			// that crashes does again and again (mayRemoveMember and HealthInterval in its server/etcdserver).
-			return false, "etcd refuses its removal: " + fault.MessageOf(err), nil
-		}
-		return false, "its removal was requested through " + peer, err
+		return e.removeByID(ctx, bundle, in, peer, id)
 	})
+}
+
+// removeByID is the step that asks a peer to remove a member.
+func (e *Etcd) removeByID(ctx context.Context, bundle secrets.Value, in RemoveEtcdMemberInput, peer string, id uint64) (bool, string, error) {
+	err := e.Machines.RemoveMember(ctx, bundle, address(in.Nodes, peer), id)
+	switch {
+	case fault.Is(err, fault.Ambiguous):
+		err = nil // the next check shows whether it was removed
+	case fault.Is(err, fault.Unsafe):
+		// The others have quorum, so this passes: etcd also refuses for five seconds after a member has connected, which one
+		// that crashes does again and again (mayRemoveMember and HealthInterval in its server/etcdserver).
+		return false, "etcd refuses its removal: " + fault.MessageOf(err), nil
+	}
+	return false, "its removal was requested through " + peer, err
 }
 
 // whileSpared repeats a step until it is done, but only while the others agree on the members and can do without the one to remove.
@@ -121,6 +139,10 @@ func (e *Etcd) whileSpared(ctx context.Context, in RemoveEtcdMemberInput, step f
 			}
 			if time.Since(since) < e.Timing.Settle() {
 				return false, why, nil
+			}
+			if learners := v.otherLearners(in); len(learners) > 0 && v.healthy(in.Name) >= plan.Quorum(len(v.Voters)) {
+				return false, "", fault.New(fault.Unsafe, op, "%s; if %s does not vote within ten minutes, run: %s", why, learners[0],
+					remedy.ReplaceMember(in.Ref.Name, learners[0]))
 			}
 			others := slices.DeleteFunc(slices.Clone(in.Nodes), func(t wire.UpgradeTarget) bool { return t.Node.Name == in.Name })
 			if len(others) == 0 {
@@ -164,10 +186,7 @@ func (e *Etcd) leave(ctx context.Context, bundle secrets.Value, node cluster.Nod
 // spares reports whether the others have quorum without the member to remove, and why not. Without a leader
 // the members are not known, and every control plane counts as one. A corrupt member votes like any other, but one of the others must have correct data.
 func (v EtcdState) spares(in RemoveEtcdMemberInput) (bool, string) {
-	learners, voters, healthy := len(v.Learners), len(v.Voters), v.healthy(in.Name)
-	if slices.Contains(v.Learners, in.Name) {
-		learners-- // the one to remove
-	}
+	learners, voters, healthy := len(v.otherLearners(in)), len(v.Voters), v.healthy(in.Name)
 	if voters == 0 {
 		voters = len(in.Nodes)
 	}
@@ -179,6 +198,16 @@ func (v EtcdState) spares(in RemoveEtcdMemberInput) (bool, string) {
 		return plan.QuorumAllowsLeaving(voters, with, learners)
 	}
 	return plan.QuorumAllowsRemoval(voters, healthy, learners)
+}
+
+// otherLearners are those that stay when a member is removed.
+func (v EtcdState) otherLearners(in RemoveEtcdMemberInput) []string {
+	return slices.DeleteFunc(slices.Clone(v.Learners), func(name string) bool { return name == in.Name || v.isDead(name, in.Down) })
+}
+
+// isDead reports whether a control plane is one of some whose nodes are not ready, and its machine API does not answer either.
+func (v EtcdState) isDead(name string, unready []string) bool {
+	return slices.Contains(unready, name) && v.Silent[name] != "" && !v.IsDown(name)
 }
 
 // removalProof returns why a member cannot be removed: some of the others do not answer though
@@ -214,6 +243,22 @@ func (v EtcdState) peer(name string) (peer string, id uint64, found bool) {
 		}
 	}
 	return peer, id, found
+}
+
+// Compare returns members that are none of the given machines, and machines that are no member.
+func (v EtcdState) Compare(machines []string) (unknown, absent []string) {
+	members := slices.Concat(v.Voters, v.Learners)
+	for _, m := range members {
+		if !slices.Contains(machines, m) {
+			unknown = append(unknown, m)
+		}
+	}
+	for _, m := range machines {
+		if !slices.Contains(members, m) {
+			absent = append(absent, m)
+		}
+	}
+	return unknown, absent
 }
 
 // NameMembers gives members that have never started the name of the one node with their address. Talos adds

@@ -302,6 +302,8 @@ type GroupReport struct {
 	Restarted bool `json:"restarted,omitempty"`
 	// FormerLeaving has id and name of all machines with former settings that are being drained or deleted.
 	FormerLeaving []MemberStatus `json:"formerLeaving,omitempty"`
+	// Deleting are the control planes whose machines are not deleted yet, although they have left the group.
+	Deleting []MemberStatus `json:"deleting,omitempty"`
 	// SurgeFor has, by the id of each surge machine, the id of the machine that it will replace.
 	SurgeFor map[string]string `json:"surgeFor,omitempty"`
 	// Left are, in a report that is not full, the ids of reported members that are deleted or being deleted.

@@ -251,13 +251,13 @@ func (r *Run) deleteOld(ctx workflow.Context) error {
 		}
 	}
 	r.oldKept = false
-	return r.AwaitOldGone(ctx)
+	return r.AwaitOldLeft(ctx)
 }
 
-// AwaitOldGone waits until their group has proof that the old machines are deleted.
-func (r *Run) AwaitOldGone(ctx workflow.Context) error {
+// AwaitOldLeft waits until the old machines have left their group. One that cannot be deleted must not hold up a restore.
+func (r *Run) AwaitOldLeft(ctx workflow.Context) error {
 	for _, n := range r.Old {
-		if err := r.controlPlanes().AwaitGone(ctx, n); err != nil {
+		if err := r.controlPlanes().AwaitLeft(ctx, n); err != nil {
 			return err
 		}
 	}

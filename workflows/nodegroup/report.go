@@ -95,6 +95,9 @@ func (p *reporter) nextReport() api.GroupReport {
 		if m.CreatedWith != "" && m.Leaving() && m.Phase != api.MemberGone {
 			r.FormerLeaving = append(r.FormerLeaving, api.MemberStatus{ID: m.ID, Name: m.Name})
 		}
+		if m.Role == cluster.RoleControlPlane && m.Leaving() && m.Phase != api.MemberGone {
+			r.Deleting = append(r.Deleting, api.MemberStatus{ID: m.ID, Name: m.Name, Note: m.Note})
+		}
 		if m.Surge {
 			r.SurgeFor[m.ID] = m.For
 		}

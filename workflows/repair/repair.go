@@ -29,6 +29,8 @@ type repair struct {
 	working string
 	// replaced are ids of old control planes whose machines are kept.
 	replaced []string
+	// down is runbook.ControlPlanes.Down, and voters are the names of those that etcd had in the end.
+	down, voters []string
 }
 
 // begin checks the input, takes the cluster's lock and starts the progress.
@@ -85,7 +87,7 @@ func (r *repair) groupOfName(node string) string {
 
 // controlPlanes are those that are not replaced.
 func (r *repair) controlPlanes() runbook.ControlPlanes {
-	return runbook.ControlPlanes{Runbook: r.Runbook, Without: r.replaced}
+	return runbook.ControlPlanes{Runbook: r.Runbook, Without: r.replaced, Down: r.down}
 }
 
 // handleNode receives the reports of the workflow that works on the node, and forwards resume to it

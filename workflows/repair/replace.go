@@ -75,6 +75,8 @@ type replacement struct {
 	isMember, inRecord bool
 	// outOfEtcd says that old is known to be no member of etcd.
 	outOfEtcd bool
+	// surplus says that old does not vote, and that the cluster has enough control planes without it.
+	surplus bool
 	// cordoned says that this run may have cordoned old.
 	cordoned bool
 	// source says where the new machine comes from, on a pool.
@@ -119,6 +121,7 @@ func (p *replacement) warnOfFaults(ctx workflow.Context) {
 }
 
 func (p *replacement) replaceControlPlane(ctx workflow.Context) error {
+	p.down = p.othersDown()
 	if err := p.Step(ctx, stepEtcd, p.removeEtcdMember); err != nil {
 		if p.cordoned {
 			p.uncordon(ctx)
@@ -139,13 +142,42 @@ func (p *replacement) replaceControlPlane(ctx workflow.Context) error {
 	p.result.Message = fmt.Sprintf("control plane %s replaces %s: it votes in etcd, the endpoint forwards to it, and its node is ready", p.result.By,
 		p.old.Name)
 	switch {
+	case p.surplus:
+		p.result.Message = fmt.Sprintf("control plane %s was removed: it did not vote in etcd, which has enough members without it", p.old.Name)
 	case p.result.By == "":
 		p.result.Unchanged = true
 		p.result.Message = fmt.Sprintf("control plane %s was already removed; all %d control planes vote in etcd", p.old.Name, len(p.controlPlanes().Members()))
 	case p.result.Unchanged:
 		p.result.Message = fmt.Sprintf("control plane %s had already replaced %s; nothing was changed", p.result.By, p.old.Name)
 	}
+	p.result.Message += p.othersText()
 	return nil
+}
+
+// othersText names the control planes that are still down, each with its command. It follows a sentence.
+func (p *replacement) othersText() (text string) {
+	for _, name := range p.othersDown() {
+		m, _ := p.FindMember(name)
+		replace := remedy.Replace(p.in.Cluster, p.record.UniqueName(m.Group, runbook.AddressOf(m)))
+		switch {
+		case !slices.Contains(p.down, name):
+		case slices.Contains(p.voters, name):
+			text += fmt.Sprintf("; %s is down, too; if it does not come back, run: %s", name, replace)
+		default:
+			text += fmt.Sprintf("; %s is down, too, and no member of etcd any more; run: %s", name, replace)
+		}
+	}
+	return text
+}
+
+// othersDown names the other control planes that have failed, or whose nodes have been ready and are not.
+func (p *replacement) othersDown() (names []string) {
+	for _, m := range p.controlPlanes().Members() {
+		if m.ID != p.old.MachineID && (m.Degraded() || m.Phase == api.MemberFailed) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 // findNode finds the node by its name or machine id. A deleted node is known by the form of its
@@ -207,7 +239,7 @@ func (p *replacement) requestReplacement(ctx workflow.Context, out, lost bool) e
 	res, err := runbook.CallDisruptive(ctx, p.Disruption(plan.ForCommand), p.Short("replace "+p.old.Name),
 		runbook.A.Groups.ReplaceMember, temporalact.ReplaceInput{
 			Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), OutOfEtcd: out, Lost: lost, InPlace: p.source.InPlace,
-			Lose: p.in.Lose, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
+			Replaced: p.surplus, Lose: p.in.Lose, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 		})
 	p.result.By, p.source.InPlace = res.By, res.InPlace
 	return err
@@ -258,7 +290,7 @@ func (p *replacement) removeEtcdMember(ctx workflow.Context) error {
 	if !slices.ContainsFunc(nodes, func(t wire.UpgradeTarget) bool { return t.Node.Name == p.old.Name }) {
 		nodes = append(nodes, wire.UpgradeTarget{Node: p.old, Group: p.group, Role: cluster.RoleControlPlane})
 	}
-	in := etcdact.RemoveEtcdMemberInput{Ref: p.Ref(), Nodes: nodes, Name: p.old.Name}
+	in := etcdact.RemoveEtcdMemberInput{Ref: p.Ref(), Nodes: nodes, Name: p.old.Name, Down: p.down}
 	return p.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
 		x := p.Disruption(plan.ForCommand)
 		postponed, err := p.drainIfWritable(ctx, x, in)
@@ -289,9 +321,12 @@ func (p *replacement) waitMachine(ctx workflow.Context) error {
 			return err
 		}
 	}
-	if p.result.By == "" {
-		return nil // an earlier run has replaced it
+	if p.result.By == "" { // it needs none, or an earlier run has replaced it
+		p.replaced = append(p.replaced, p.old.MachineID) // the group may not have reported that yet
+		return nil
 	}
+	by := runbook.CurrentName(p.Runbook, p.result.By)
+	p.down = slices.DeleteFunc(p.down, func(name string) bool { return name == by }) // it has failed in an earlier run
 	m, err := p.awaitMember(ctx, p.result.By, runbook.Runs)
 	p.SetDetail(ctx, stepNew, "%s at %s", m.Name, m.Address)
 	return err
@@ -323,7 +358,10 @@ func (p *replacement) nodeReady(ctx workflow.Context) error {
 // waitDeleted waits until the group has proof that the old machine is deleted, and deletes its Node
 // object.
 func (p *replacement) waitDeleted(ctx workflow.Context) error {
-	if err := p.controlPlanes().AwaitGone(ctx, p.old); err != nil {
+	if err := p.controlPlanes().AwaitLeft(ctx, p.old); err != nil {
+		return err
+	}
+	if err := p.controlPlanes().AwaitDeleted(ctx, p.Timing().Delete, p.old); err != nil {
 		return err
 	}
 	return p.controlPlanes().DeleteNodeObject(ctx, p.old)
@@ -361,6 +399,7 @@ func (r *repair) allVote(ctx workflow.Context, step string) error {
 	return r.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
 		out, err := r.controlPlanes().WaitVoters(ctx, upgrade.DefaultStable)
 		if err == nil {
+			r.voters = out.Voters
 			r.SetDetail(ctx, step, "%d voters, led by %s", len(out.Voters), out.Leader)
 		}
 		return err

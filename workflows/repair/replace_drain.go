@@ -27,7 +27,7 @@ func (p *replacement) drainIfWritable(ctx workflow.Context, x *runbook.Disruptio
 		in.Volumes = p.volumeCheck(m)
 	}
 	etcd, err := runbook.Call(ctx, &p.Caller, p.Waiting("check that etcd can spare "+in.Name, p.Timing().Bootstrap), runbook.A.Etcd.PrepareEtcdRemoval, in)
-	if err != nil || etcd.ReadOnly {
+	if p.surplus = etcd.Surplus; err != nil || etcd.ReadOnly {
 		return etcd.ReadOnly, err
 	}
 	return false, p.drainControlPlane(ctx, x, in.Nodes)

@@ -44,7 +44,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		if s.admins != nil {
 			s.result.Message += s.admins.CloseFormer(ctx)
 		}
-		s.result.Message += s.controlPlanes().NotWorking(ctx) + s.recoveryText()
+		s.result.Message += s.controlPlanes().NotWorking(ctx) + s.undeletedText(ctx) + s.recoveryText()
 	}
 	return s.result, s.finish(ctx, s.data.WithOldMachines(err))
 }

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"slices"
+	"time"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -35,7 +36,18 @@ func (s *restoration) machines(ctx workflow.Context) (err error) {
 	if err := s.awaitNew(ctx, runbook.Runs); err != nil || s.data.KeepsOld() {
 		return err
 	}
-	return s.data.AwaitOldGone(ctx)
+	return s.data.AwaitOldLeft(ctx)
+}
+
+// deletedWithin is how long a finished restore waits for the deletion of the old machines.
+const deletedWithin = 3 * time.Minute
+
+// undeletedText returns a sentence about an old machine that is left; empty if none is.
+func (s *restoration) undeletedText(ctx workflow.Context) string {
+	if err := s.controlPlanes().AwaitDeleted(ctx, min(deletedWithin, s.Timing().Delete), s.data.Old...); err != nil && ctx.Err() == nil {
+		return ". However, " + runbook.MessageOf(err)
+	}
+	return ""
 }
 
 // replacePool records the pool of the input, if it has one.

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -23,6 +24,8 @@ type ControlPlanes struct {
 	*Runbook
 	// Without are the ids of machines that do not count, since others have replaced them or they leave.
 	Without []string
+	// Down are the names of those whose nodes were not ready before the operation. It does not wait for them while they do not answer.
+	Down []string
 	// NeedsHealthy lets one of them leave only when the load balancer reports another as healthy. A repair cannot wait for that.
 	NeedsHealthy bool
 }
@@ -67,12 +70,34 @@ func (c ControlPlanes) Await(ctx workflow.Context, name string, ok func(api.Memb
 	return m, err
 }
 
-// AwaitGone waits until the group has proof that a machine is deleted. Its name may belong to a new member by then.
-func (c ControlPlanes) AwaitGone(ctx workflow.Context, old cluster.NodeAddress) error {
+// AwaitLeft waits until a machine has left the group, which then deletes it. Its name may belong to a new member by then.
+func (c ControlPlanes) AwaitLeft(ctx workflow.Context, old cluster.NodeAddress) error {
 	return c.awaitReport(ctx, func() bool {
 		m, known := c.FindMember(cmp.Or(old.MachineID, old.Name))
 		return c.Group(cluster.ControlPlaneGroup).Full && (!known || m.Phase == api.MemberGone)
 	})
+}
+
+// AwaitDeleted waits until the group has proof that some machines which have left it are deleted. Errors: NotYet when the time is over.
+func (c ControlPlanes) AwaitDeleted(ctx workflow.Context, within time.Duration, old ...cluster.NodeAddress) error {
+	var left api.MemberStatus
+	deleted := func() bool {
+		return !slices.ContainsFunc(c.Group(cluster.ControlPlaneGroup).Deleting, func(m api.MemberStatus) bool {
+			left = m
+			return slices.ContainsFunc(old, func(n cluster.NodeAddress) bool { return n.MachineID == m.ID || n.MachineID == "" && n.Name == m.Name })
+		})
+	}
+	if deleted() {
+		return nil
+	}
+	if ok, err := Await(ctx, within, "ask the group for the old machines", deleted); ok || err != nil {
+		return err
+	}
+	if err := c.AskGroups(ctx, []string{cluster.GroupID(c.Ref().Name, cluster.ControlPlaneGroup)}); err != nil || deleted() {
+		return err
+	}
+	return Fail(fault.NotYet, "the old machine %s is not deleted yet (%s); its group keeps trying, see: %s",
+		left.Name, cmp.Or(left.Note, "that is not confirmed"), remedy.Group(c.Ref().Name, cluster.ControlPlaneGroup))
 }
 
 // DeleteNodeObject deletes the Node object of a control plane whose machine is gone, unless a new member has its name.
@@ -162,7 +187,7 @@ func (c ControlPlanes) WaitVoters(ctx workflow.Context, stable time.Duration) (e
 	}
 	nodes := c.Targets()
 	return Call(ctx, &c.Caller, c.Waiting("etcd voters", VotersTimeout(c.Timing().Bootstrap, len(nodes))+ForStable(stable)), A.Etcd.WaitEtcdGate,
-		etcdact.EtcdGateInput{Ref: c.Ref(), Nodes: nodes, Stable: stable})
+		etcdact.EtcdGateInput{Ref: c.Ref(), Nodes: nodes, Stable: stable, Down: c.Down})
 }
 
 // RemoveFromEtcd takes a control plane, which has this machine id, out of the endpoint and then out of etcd: without its member, its API server

@@ -133,7 +133,7 @@ func (l *Runbook) merge(r api.GroupReport) {
 	}
 	v.Blocked, v.Paused, v.Waits, v.otherUID = r.Blocked, r.Paused, r.Waits, ""
 	v.Failure, v.ended, v.Removed, v.restarted = r.Failure, r.Ended, r.Removed, r.Restarted
-	v.FormerLeaving, v.SurgeFor = r.FormerLeaving, r.SurgeFor
+	v.FormerLeaving, v.Deleting, v.SurgeFor = r.FormerLeaving, r.Deleting, r.SurgeFor
 	if r.Full {
 		v.Full, v.Members = true, nil
 	}
@@ -161,8 +161,9 @@ type GroupView struct {
 	Removed   int
 	Blocked   string
 	Paused    string // the reason, empty while the group is not paused
-	// FormerLeaving and SurgeFor are those of the last report.
+	// FormerLeaving, Deleting and SurgeFor are those of the last report.
 	FormerLeaving []api.MemberStatus
+	Deleting      []api.MemberStatus
 	SurgeFor      map[string]string
 	// Full is true once the group has reported all members since the last request.
 	Full bool

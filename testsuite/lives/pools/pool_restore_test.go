@@ -113,3 +113,21 @@ func TestWorldSeesWrongWrites(t *testing.T) {
 			"node3: Talos overwrites the xfs", "node1: it gets the config of node2", "node2: it is reset, although no group has given it back")
 	})
 }
+
+// The only control plane is dead, and the store and Temporal are lost.
+func TestRestoreThatRecoverAdvisesWorks(t *testing.T) {
+	lives.OnPool(t, lives.PoolCluster{Planes: 1, Workers: 1}, lives.Boxes(3), func(p *lives.Pool) {
+		p.Entry("node3").Flavor = "small"
+		bought := p.Spec.Machines
+		p.Spec.Machines = bought[:2]
+		p.Does(lives.ApplyFile)
+		p.Does("backup " + lives.Demo)
+		p.World.PowerBox("node1", false)
+		time.Sleep(10 * time.Minute)
+		p.World.LoseStore()
+		p.LoseTemporal()
+		p.Spec.Machines = bought
+		p.Says(false, "recover demo --yes -f -", "ichor restore demo", "--unreachable-is-lost")
+		p.Does("restore demo --snapshot latest --unreachable-is-lost -f - --yes")
+	})
+}
