@@ -84,6 +84,7 @@ func noteNewSpec(status *SourceStatus, c *FollowedCluster, old FollowedCluster, 
 		if f.Canary == c.Name { // the commit may have changed an earlier wave, too
 			f.Canary = ""
 		}
+	case t.Skipped && !hadTurn(old): // the edit brings the skipped change along, so it waits for its wave
 	case f.Since.IsZero() && (t.Skipped || old.State != FollowMissing && FleetFailure(old) == ""): // it is left from a fleet rollout that has ended
 		c.Rollout = RolloutStatus{Pause: t.Pause}
 	case !t.Member():

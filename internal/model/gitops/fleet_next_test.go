@@ -203,6 +203,20 @@ func TestFleetStories(t *testing.T) {
 			m.run(3)
 			m.wants(t, "applied applied approval applied applied")
 		},
+		"an edit of a skipped cluster brings no change past its approval": func(t *testing.T, m *modelFleet) {
+			m.push("v1")
+			m.run(15)
+			m.ask(FleetSkip, "b2")
+			m.approveAll()
+			m.run(20)
+			m.wants(t, "applied applied applied applied skipped")
+			m.push("v1,w1", "b2")
+			m.run(10)
+			m.wants(t, "applied applied applied applied approval")
+			m.approveAll()
+			m.run(10)
+			m.wants(t, "applied applied applied applied applied")
+		},
 		"old news lets nothing begin": func(t *testing.T, m *modelFleet) {
 			m.push("v1")
 			m.run(15)

@@ -34,8 +34,8 @@ func (m *modelFleet) judge(s SourceStatus, before, asked []FollowedCluster, halt
 		f := s.Clusters[i]
 		switch {
 		case !f.Rollout.Member() && c.queued != "":
-			// It may leave the fleet rollout if it is back at its earlier spec, or has been edited since one that skipped it.
-			if f.State != FollowApplied && f.Digest != asked[i].Rollout.From && !before[i].Rollout.Skipped && !asked[i].Rollout.Skipped && f.Digest != c.has {
+			// It may leave the fleet rollout if it is back at its earlier spec.
+			if f.State != FollowApplied && f.Digest != asked[i].Rollout.From && f.Digest != c.has {
 				m.fatalf("%s leaves the fleet rollout with a change: %+v", c.name, f)
 			}
 			c.queued = ""
