@@ -3,6 +3,7 @@ package activities
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -52,20 +53,20 @@ func (k *KubeClients) AskGates(ctx context.Context, of cluster.Ref, gates []clus
 	out := slices.MaxFunc(verdicts, func(a, b cluster.GateVerdict) int {
 		return slices.Index(gravity, a.State) - slices.Index(gravity, b.State)
 	})
-	out.Groups = groupsOfNodes(rec, nodes)
+	out.Nodes = groupsOfNodes(rec, nodes)
+	out.Groups = strings.Join(slices.Compact(slices.Sorted(maps.Values(out.Nodes))), " ")
 	return out
 }
 
-// groupsOfNodes returns gitops.RolloutCheck.Groups. A node counts once it has been Ready.
-func groupsOfNodes(rec cluster.Record, nodes []live.KubeNode) string {
-	var names []string
+// groupsOfNodes returns the group of each node that has been Ready.
+func groupsOfNodes(rec cluster.Record, nodes []live.KubeNode) map[string]string {
+	out := map[string]string{}
 	for _, n := range nodes {
 		if name := rec.GroupOfNode(n.Name); name != "" && !n.Joining {
-			names = append(names, name)
+			out[n.Name] = name
 		}
 	}
-	slices.Sort(names)
-	return strings.Join(slices.Compact(names), " ")
+	return out
 }
 
 // verdictOf judges the error of GateHolds. One that comes after the end of ctx says nothing about the cluster.

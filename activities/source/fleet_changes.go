@@ -46,6 +46,9 @@ type documents struct {
 }
 
 func (d *documents) settings(ctx context.Context, name string, of cluster.Source) decode.DocumentSettings {
+	if of.Inline != "" { // a patch of a machine is a part of its pool
+		return decode.SettingsOfDocument([]byte(of.Inline))
+	}
 	if known, ok := d.known[of.SHA256]; ok || d.err != nil {
 		return known
 	}

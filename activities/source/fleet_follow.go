@@ -142,16 +142,6 @@ func (f waveFollower) checkHeld(ctx context.Context, run ClusterRun) {
 	}
 }
 
-// checkResults are the results of checks that have asked the gates.
-var checkResults = map[cluster.GateState]gitops.CheckResult{
-	cluster.GatesHold: gitops.CheckHolds, cluster.GatesFail: gitops.CheckFails, cluster.GatesRefused: gitops.CheckRefused,
-}
-
-func (f waveFollower) askGates(ctx context.Context) gitops.RolloutCheck {
-	v := f.Gates(ctx, f.rec.Ref, f.fleet.Waves.Gates)
-	return gitops.RolloutCheck{At: f.Now().UTC(), Result: cmp.Or(checkResults[v.State], gitops.CheckSilent), Detail: v.Message, Groups: v.Groups}
-}
-
 func (f waveFollower) note(result gitops.CheckResult, detail string) {
 	gitops.NoteCheck(f.fleet, f.c, gitops.RolloutCheck{At: f.Now().UTC(), Result: result, Detail: detail})
 }

@@ -104,4 +104,6 @@ type GateVerdict struct {
 	Message string `json:"message,omitempty"`
 	// Groups are those of RolloutCheck.
 	Groups string `json:"groups,omitempty"`
+	// Nodes has the group of each node that has been Ready.
+	Nodes map[string]string `json:"nodes,omitempty"`
 }

@@ -32,13 +32,14 @@ func NoteCheck(f Fleet, c *FollowedCluster, check RolloutCheck) {
 	switch {
 	case t.Soaked == 0 || last.Groups == "":
 	case soaked >= soak:
-		t.Check.Groups = last.Groups
+		t.Check.Groups, t.Check.Missed = last.Groups, last.Missed
 	default:
-		t.Check.Groups = strings.Join(slices.DeleteFunc(strings.Fields(last.Groups), func(g string) bool { return !hasGroup(t.Check.Groups, g) }), " ")
+		t.Check.Groups = strings.Join(slices.DeleteFunc(strings.Fields(last.Groups), func(g string) bool { return !hasWord(t.Check.Groups, g) }), " ")
+		t.Check.Missed = changeWith(strings.Fields(last.Missed + " " + t.Check.Missed))
 	}
 }
 
-func hasGroup(groups, name string) bool { return slices.Contains(strings.Fields(groups), name) }
+func hasWord(words, word string) bool { return slices.Contains(strings.Fields(words), word) }
 
 // HealthDue reports whether the gates of a held cluster are to be asked, since it has an earlier spec of the same fleet rollout.
 func HealthDue(c FollowedCluster, now time.Time) bool {
@@ -60,7 +61,9 @@ func inARow(last, check RolloutCheck) RolloutCheck {
 	if check.Since = check.At; check.Result == last.Result {
 		check.Since = last.Since
 	}
-	check.Groups = cmp.Or(check.Groups, last.Groups)
+	if check.Groups == "" {
+		check.Groups, check.Missed = last.Groups, last.Missed
+	}
 	return check
 }
 

@@ -33,6 +33,8 @@ type modelCluster struct {
 	sick, silent, closed bool
 	// empty says that its node group g has no node.
 	empty bool
+	// missed is RolloutCheck.Missed.
+	missed string
 	// runs is the spec of its run, which takes so many more minutes. ended is that of the last one.
 	runs, ended string
 	runID       string
@@ -266,11 +268,11 @@ func (m *modelFleet) next(fleet Fleet, f *FollowedCluster, c *modelCluster) {
 }
 
 func (m *modelFleet) note(fleet Fleet, f *FollowedCluster, r CheckResult) {
-	groups := "cp g"
-	if m.clusters[m.index(f.Name)].empty {
+	c, groups := m.clusters[m.index(f.Name)], "cp g"
+	if c.empty {
 		groups = "cp"
 	}
-	NoteCheck(fleet, f, RolloutCheck{At: m.now, Result: r, Groups: groups})
+	NoteCheck(fleet, f, RolloutCheck{At: m.now, Result: r, Groups: groups, Missed: c.missed})
 }
 
 func (c *modelCluster) gates() CheckResult {

@@ -52,7 +52,7 @@ func settle(f *Fleet, c *FollowedCluster) {
 // noteTried notes the changes with which a cluster has soaked. For clusters that still wait, the proof ends when no such cluster is left:
 // all have failed, or have another spec. The soak of the canary ends its part.
 func noteTried(f *Fleet, waves []*wave) {
-	proven, stands, trying := soakedGroups{}, soakedGroups{}, false
+	proven, stands, trying := proofs{}, proofs{}, false
 	for _, w := range waves {
 		for _, c := range w.members {
 			t := c.Rollout
@@ -76,20 +76,23 @@ func noteTried(f *Fleet, waves []*wave) {
 	}
 }
 
-// soakedGroups has, for each change, the RolloutCheck.Groups of the clusters that have soaked with it.
-type soakedGroups map[string][]string
+// proofs has, for each change, the last checks of the clusters that have soaked with it.
+type proofs map[string][]RolloutCheck
 
-func (p soakedGroups) add(t RolloutStatus) { p[t.Change] = append(p[t.Change], t.Check.Groups) }
+func (p proofs) add(t RolloutStatus) { p[t.Change] = append(p[t.Change], t.Check) }
 
 // cover reports whether a cluster has soaked with the change of another, or with what that adds to the one it has. It needs a node in each
-// changed group, unless the other is known to have none there either.
-func (p soakedGroups) cover(t RolloutStatus) bool {
-	own := cmp.Or(t.Check.Groups, t.Health.Groups)
+// changed group, and one that has got each part of the change, unless the other is known to have none either.
+func (p proofs) cover(t RolloutStatus) bool {
+	own := t.Check
+	if own.Groups == "" {
+		own = t.Health
+	}
 	covered := func(change string) bool {
-		return slices.ContainsFunc(p[change], func(groups string) bool {
-			return !slices.ContainsFunc(strings.Fields(change), func(e string) bool {
+		return slices.ContainsFunc(p[change], func(soaked RolloutCheck) bool {
+			return len(editsBeyond(soaked.Missed, own.Missed)) == 0 && !slices.ContainsFunc(strings.Fields(change), func(e string) bool {
 				group, _, ofGroup := strings.Cut(e, ":")
-				return ofGroup && !hasGroup(groups, group) && (own == "" || hasGroup(own, group))
+				return ofGroup && !hasWord(soaked.Groups, group) && (own.Groups == "" || hasWord(own.Groups, group))
 			})
 		})
 	}

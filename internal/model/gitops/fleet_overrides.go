@@ -47,7 +47,7 @@ func overrideEdits(was, want cluster.Spec, read func(cluster.Source) decode.Docu
 				continue
 			}
 			for path := range mergedSettings(later, read) {
-				if slices.ContainsFunc(changed, func(p string) bool { return strings.HasPrefix(p, path) || strings.HasPrefix(path, p) }) {
+				if slices.ContainsFunc(changed, func(p string) bool { return overlap(p, path) }) {
 					overridden = append(overridden, other+" "+path)
 				}
 			}
@@ -58,6 +58,9 @@ func overrideEdits(was, want cluster.Spec, read func(cluster.Source) decode.Docu
 	}
 	return out
 }
+
+// overlap reports whether one of two paths contains the other.
+func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
 func mergedSettings(list []cluster.Source, read func(cluster.Source) decode.DocumentSettings) decode.DocumentSettings {
 	out := decode.DocumentSettings{}

@@ -164,6 +164,9 @@ type RolloutCheck struct {
 	// Groups names those that have a node, with spaces between them; empty if that is not known. After a change they are those that
 	// had one throughout the soak.
 	Groups string `json:"groups,omitempty"`
+	// Missed has a digest of each part of its change that reaches none of its nodes, or did not at some time of the soak; see MissedParts.
+	// It is known if Groups is.
+	Missed string `json:"missed,omitempty"`
 }
 
 // CheckResult is the result of a RolloutCheck.

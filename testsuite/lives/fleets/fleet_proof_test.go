@@ -1,6 +1,7 @@
 package fleets
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -84,5 +85,49 @@ func TestACanaryWithoutWorkersDoesNotPass(t *testing.T) {
 			}
 		}
 		f.Reaches("failed halted")
+	})
+}
+
+// The canary's machine has a schematic of its own, so the base's extension reaches none of its nodes.
+func TestACanaryWithItsOwnImagesProvesNoExtension(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := lives.NewFleetLife(lives.NewLife(t, nil), twoWaves("2m"), map[string]*lives.Member{})
+		defer f.LogStory("fleet", "show", lives.Fleet)
+		own, err := f.World.Factory().EnsureSchematic(t.Context(), []string{"siderolabs/amd-ucode"})
+		f.Must(err)
+		for i, b := range lives.Boxes(3) {
+			f.World.AddBox(b)
+			m, image := &lives.Member{Env: "prod"}, ""
+			if i == 0 {
+				m.Env, image = "test", ", schematic: "+own
+			}
+			m.Own = fmt.Sprintf(`spec:
+  endpoint: {vip: 10.0.0.20%d}
+  cloud:
+    pool:
+      inline: |
+        apiVersion: ichor.dev/v1alpha1
+        kind: MachinePool
+        spec: {machines: [{name: %s, address: %s, mac: %q, flavor: small%s}]}
+`, i, b.Name, b.Address, b.MAC, image)
+			f.Members["abc"[i:i+1]] = m
+		}
+		f.Base = lives.BaseHead + `spec:
+  cloud: {provider: machines}
+  talos: {version: v1.13.5, contract: v1.13}
+  kubernetes: {version: v1.35.2}
+  network: {cidr: 10.0.0.0/24, adminCIDRs: [127.0.0.0/8]}
+  updates: {singleControlPlane: true}
+  controlPlane: {replicas: 1, flavor: small}
+`
+		f.Push("The first commit.", nil)
+		f.Ichor("source", "add", lives.Fleet, "--repository", f.World.Repository(lives.GitProject).URL, "--waves", "waves.yaml", "--allow", "pool:10.0.0.0/24")
+		f.AwaitRest()
+		f.Base = strings.Replace(f.Base, "contract: v1.13", "contract: v1.13, extensions: [siderolabs/zfs]", 1)
+		f.Push("The base gets an extension.", nil)
+		f.Await("b changes", func() bool { return strings.Fields(f.Stages())[1] == "changing" })
+		if f.Stages() != "done changing canary" {
+			t.Fatalf("the clusters are %q, although a has not rebooted", f.Stages())
+		}
 	})
 }
