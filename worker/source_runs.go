@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +16,9 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/process/connect"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -93,14 +96,26 @@ type runResult struct {
 	Message     string                 `json:"message"`
 	Differences []driftplan.Difference `json:"differences"`
 	Unknown     []string               `json:"unknown"`
+
+	FailedAddons []string                  `json:"failedAddons"`
+	WorseAddons  health.Conditions         `json:"worseAddons"`
+	Pruned       wire.PruneManifestsResult `json:"pruned"`
 }
 
 // outcome is a failure unless the cluster was seen to be as its spec says. It may pass, unless people may have wanted a difference:
-// another run would upgrade a node that they have skipped, and would not create an object that they have deleted.
+// another run would upgrade a node that they have skipped, and would not create an object that they have deleted. Nor would it cure an addon.
 func (r runResult) outcome() source.RunOutcome {
 	out := source.RunOutcome{Message: r.Message}
-	switch {
-	case api.ApplyResult{Differences: r.Differences, Unknown: r.Unknown}.IsMet():
+	met := api.ApplyResult{Differences: r.Differences, Unknown: r.Unknown}.IsMet()
+	switch broken := r.WorseAddons.Failing(health.AddonHealthy); {
+	case len(broken) > 0:
+		out.Kind = fault.Unsafe
+		out.Message = fmt.Sprintf("the change has left addon %s unhealthy: %s; revert or fix it; %s", broken[0].Key, broken[0].AddonProblem(), r.Message)
+	case met && len(r.FailedAddons) > 0:
+		out.Kind, out.Message = fault.Unavailable, r.Message+"; addons have failed: "+phrase.SomeNames(r.FailedAddons)
+	case met && len(r.Pruned.Terminating) > 0:
+		out.Kind, out.Message = fault.Unavailable, r.Message+"; deleted objects still exist: "+phrase.SomeNames(r.Pruned.Terminating)
+	case met:
 	case slices.ContainsFunc(driftplan.Unmet(r.Differences), func(d driftplan.Difference) bool { return d.Blocks || d.Remedy == driftplan.RemedyReapply }):
 		out.Kind = fault.Unsafe
 	default:

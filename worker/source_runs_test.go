@@ -10,8 +10,10 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
 
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -164,6 +166,9 @@ func TestOutcomeOfAComparison(t *testing.T) {
 		"no capacity":    {runResult{Differences: []driftplan.Difference{{Where: "group a"}}}, fault.Unavailable},
 		"object deleted": {runResult{Differences: []driftplan.Difference{{Where: "ConfigMap a", Remedy: driftplan.RemedyReapply}}}, fault.Unsafe},
 		"a skipped node": {runResult{Differences: []driftplan.Difference{{Where: "node a", Blocks: true}}}, fault.Unsafe},
+		"a broken addon": {runResult{WorseAddons: health.Conditions{health.OfAddon("a", []cluster.ObjectProblem{{}}, nil)}}, fault.Unsafe},
+		"a failed addon": {runResult{FailedAddons: []string{"a"}}, fault.Unavailable},
+		"a finalizer":    {runResult{Pruned: wire.PruneManifestsResult{Terminating: []string{"Service a"}}}, fault.Unavailable},
 	} {
 		if got := tc.result.outcome().Kind; got != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)

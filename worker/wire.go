@@ -158,7 +158,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Backups: backedUp,
 		Sources: &source.Sources{
 			Store: from, Git: from, Trail: from, Runs: lifecycleRuns{temporal}, Secrets: resolver, Post: adapter.PostJSON, SetStatus: gitsource.SetStatus,
-			Paused: lifecycleRuns{temporal}.paused, Now: time.Now,
+			Paused: lifecycleRuns{temporal}.paused, Now: time.Now, Addons: addons.Observer{Store: kept, Kube: kube}.Conditions,
 			Gates: kube.AskGates, SetPaused: lifecycleRuns{temporal}.setPaused, Publish: notices.PublishNotices,
 		},
 		Notices: notices,

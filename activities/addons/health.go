@@ -34,7 +34,7 @@ func (ad *Addons) WaitAddons(ctx context.Context, in WaitAddonsInput) (WaitAddon
 		var found []wire.AddonProblem
 		for _, name := range in.Names {
 			if a, _ := rec.Spec.Addon(name); manifests[name] == nil {
-				if manifests[name], err = ad.releaseManifest(ctx, api, rec, a); err != nil {
+				if manifests[name], err = (Observer{ad.Store, ad.Kube}).manifest(ctx, api, rec, a); err != nil {
 					return false, activities.APISilent, err
 				}
 			}
@@ -56,12 +56,4 @@ func (ad *Addons) WaitAddons(ctx context.Context, in WaitAddonsInput) (WaitAddon
 		err = nil
 	}
 	return out, err
-}
-
-func (ad *Addons) releaseManifest(ctx context.Context, api activities.KubeAPI, rec cluster.Record, a cluster.Addon) ([]byte, error) {
-	r, err := ReadRelease(ctx, ad.Store, rec, rec.Spec, a)
-	if err != nil {
-		return nil, err
-	}
-	return api.ReleaseManifest(ctx, r)
 }

@@ -3,11 +3,13 @@ package source
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 )
 
 // checkResults are the results of checks that have asked the gates.
@@ -15,7 +17,7 @@ var checkResults = map[cluster.GateState]gitops.CheckResult{
 	cluster.GatesHold: gitops.CheckHolds, cluster.GatesFail: gitops.CheckFails, cluster.GatesRefused: gitops.CheckRefused,
 }
 
-// askGates checks a cluster once: its gates, and how much of its change reaches its nodes.
+// askGates checks a cluster once: its gates, its addons, and how much of its change reaches its nodes.
 func (f waveFollower) askGates(ctx context.Context) gitops.RolloutCheck {
 	v := f.Gates(ctx, f.rec.Ref, f.fleet.Waves.Gates)
 	check := gitops.RolloutCheck{At: f.Now().UTC(), Result: cmp.Or(checkResults[v.State], gitops.CheckSilent), Detail: v.Message}
@@ -23,6 +25,15 @@ func (f waveFollower) askGates(ctx context.Context) gitops.RolloutCheck {
 		return check
 	}
 	target := gitops.ChangeTarget{Nodes: v.Nodes}
+	if len(f.rec.Spec.Addons) > 0 {
+		addons := f.Addons(ctx, f.rec)
+		for _, c := range addons.Failing(health.AddonHealthy) {
+			target.UnhealthyAddons = append(target.UnhealthyAddons, c.Key)
+		}
+		if t := &f.c.Rollout; t.Begun {
+			gitops.JudgeAddons(t, &check, health.WorseAddons(f.rec.AddonBaselines, strings.Fields(t.DegradedAddons), addons))
+		}
+	}
 	switch missed, err := f.missedParts(ctx, target); {
 	case err == nil:
 		check.Groups, check.Missed = v.Groups, missed

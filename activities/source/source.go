@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/input"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -151,8 +152,10 @@ type Sources struct {
 	// Trail may be nil.
 	Trail Trail
 
-	// Gates asks the built-in gate of a cluster and some others, once. It and the next two are needed for waves only.
+	// Gates asks the built-in gate of a cluster and some others, once. It and the next three are needed for waves only.
 	Gates func(ctx context.Context, of cluster.Ref, gates []cluster.Gate) cluster.GateVerdict
+	// Addons returns a condition for each addon of a record.
+	Addons func(ctx context.Context, rec cluster.Record) health.Conditions
 	// SetPaused asks a running upgrade to pause, or to end the pause that the same requester has made. Any other run refuses that.
 	SetPaused func(ctx context.Context, clusterName, runID string, paused bool, by, reason string) error
 	// Publish is notify.Notices.PublishNotices.

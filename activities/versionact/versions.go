@@ -81,6 +81,8 @@ type ResolveUpgradeResult struct {
 	Fix upgradeplan.FixKind `json:"back,omitempty"`
 	// Upgrading says that the record has a stage of Talos or Kubernetes that has not finished.
 	Upgrading bool `json:"upgrading,omitempty"`
+	// Addons names those of Spec, which the change must leave no worse than they are.
+	Addons []string `json:"addons,omitempty"`
 	// Merged says that the strategy of the input is complete after all. Only histories of 0.8.0 have it.
 	Merged bool `json:"merged,omitempty"`
 
@@ -145,6 +147,9 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		Upgrading: activities.IsUpgrading(rec),
 		Account:   account, Capabilities: p.Capabilities(), Timing: v.Timing, Fix: activities.FixKindOf(rec, spec), Trials: patches.trials,
 		InPlace: inPlace,
+	}
+	for _, a := range spec.Addons {
+		out.Addons = append(out.Addons, a.Name)
 	}
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {
 		return out, err

@@ -146,6 +146,6 @@ func addonsError(name string, failed []string) error {
 	if len(failed) == 0 {
 		return nil
 	}
-	return &report.RunError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: %s", phrase.Count(len(failed), "addon"), name,
-		phrase.SomeNames(failed), remedy.ContinueApply(remedy.File))}
+	return &report.RunError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause or remove the addon, then run: %s",
+		phrase.Count(len(failed), "addon"), name, phrase.SomeNames(failed), remedy.ContinueApply(remedy.File))}
 }

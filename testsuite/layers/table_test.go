@@ -104,7 +104,10 @@ var table = []layer{
 	{path: "internal/base/fault", only: std, not: phrase, never: systems},
 
 	{path: "internal/secrets", may: []string{"internal/model/cluster", "internal/base/fault"}, only: std, not: words, never: systems},
-	{path: "internal/model/gitops", may: []string{"internal/model/cluster/...", "internal/model/plan/...", "internal/base/fault"}, only: std, never: systems},
+	{
+		path: "internal/model/gitops", may: []string{"internal/model/cluster/...", "internal/model/health", "internal/model/plan/...", "internal/base/fault"},
+		only: std, never: systems,
+	},
 	{
 		path: "internal/model/plan/outdated", may: []string{"internal/model/cluster/...", "internal/model/gitops", "internal/model/plan"},
 		only: std, never: systems,

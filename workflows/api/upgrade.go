@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -139,8 +140,10 @@ type UpgradeResult struct {
 	Nodes []upgradeplan.UpgradeNode `json:"nodes,omitempty"`
 	// Warnings are those of the pre-flight and of addons.
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
-	// FailedAddons are those whose installation, upgrade or removal has failed. Warnings has the reasons.
+	// FailedAddons are those whose installation, upgrade or removal has failed, and those of WorseAddons. Warnings has the reasons.
 	FailedAddons []string `json:"failedAddons,omitempty"`
+	// WorseAddons are the conditions of those that were healthy or absent before the change, and are not known to be healthy after it.
+	WorseAddons health.Conditions `json:"worseAddons,omitempty"`
 	// Manifests lists the objects that the manifests would have changed when the upgrade began; nil if
 	// the comparison failed.
 	Manifests *wire.DiffUpgradeManifestsResult `json:"manifests,omitempty"`

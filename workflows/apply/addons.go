@@ -32,6 +32,38 @@ type releases struct {
 	// applied are the addons that this run has applied and that may not be healthy yet, tried those that it has tried, and
 	// left those that could not be applied.
 	applied, tried, left []string
+	// noted says that this run has recorded the baselines of addons, and waited that one has had its time to become healthy already.
+	noted, waited bool
+}
+
+// lacksBaselines reports whether the run is about to change a cluster with addons.
+func (c *change) lacksBaselines(ctx workflow.Context) bool {
+	return runbook.Since(ctx, runbook.Release3) && len(c.Cluster.Resolved.Addons) > 0 && !c.addons.noted && (!c.round.isIdle(ctx) || c.unfinished.isDue(ctx))
+}
+
+// noteBaselines records which addons the change has to leave healthy.
+func (a *releases) noteBaselines(ctx workflow.Context) error {
+	err := runbook.Do(ctx, &a.Book.Caller, a.Book.Short("read the health of addons"), runbook.A.Addons.NoteAddons,
+		addons.NoteAddonsInput{Ref: a.Book.Ref(), Names: a.Cluster.Resolved.Addons})
+	a.noted = err == nil
+	return err
+}
+
+// areUnverified reports whether addons have yet to be seen healthy after this change, or after an earlier one.
+func (a *releases) areUnverified(ctx workflow.Context) bool {
+	return runbook.Since(ctx, runbook.Release3) && (a.noted || len(plan.UnverifiedAddons(a.Cluster.Resolved.Record)) > 0)
+}
+
+// verify waits until no addon is worse than before. One that stays so fails the result, but blocks nothing, so that a revert can follow.
+func (a *releases) verify(ctx workflow.Context) error {
+	within := a.Book.Timing().Joined
+	if a.waited || !a.noted {
+		within /= 5
+	}
+	out, err := runbook.Call(ctx, &a.Book.Caller, a.Book.Waiting("verify addons", a.Book.Timing().Joined+time.Minute), runbook.A.Addons.VerifyAddons,
+		addons.VerifyAddonsInput{Ref: a.Book.Ref(), Within: within})
+	a.outcome.worseAddons = out.Worse
+	return runbook.Failed("verify addons", err)
 }
 
 // beginAddons applies the namespaces and definitions of the addons that are due, if manifests are to be applied that are not the same
@@ -128,7 +160,7 @@ func (a *releases) await(ctx workflow.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	a.applied = nil
+	a.applied, a.waited = nil, len(out.Problems) > 0
 	a.warnOfAddons(out.Problems)
 	if err != nil {
 		a.Warnings = append(a.Warnings,

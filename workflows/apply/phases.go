@@ -35,6 +35,7 @@ func order(a *application, c *change) phases {
 		{in: planning, step: stepPreflight, do: c.planner.preflight},
 		{in: planning, step: stepCompare, do: c.manifests.compare},
 
+		{in: changing, when: c.lacksBaselines, do: c.addons.noteBaselines},
 		{in: changing, do: c.removals.awaitEnded},
 		{in: changing, do: c.removals.uncordon},
 		{in: changing, step: stepEarlier, when: c.unfinished.comesFirst, do: c.unfinished.finishEarlier},
@@ -68,7 +69,8 @@ func order(a *application, c *change) phases {
 		{in: concluding, when: c.unfinished.leftBootstrap, do: c.unfinished.finishBootstrap},
 		{in: concluding, step: stepFirstNodes, when: c.first.areDue, do: c.first.awaitReady},
 		{in: concluding, step: stepGates, when: c.gates.needFix, do: c.gates.awaitAll},
-		{in: concluding, do: c.sizes.reduce}, // last, so that nothing waits for its drains
+		{in: concluding, do: c.sizes.reduce}, // the last change, so that no other waits for its drains
+		{in: concluding, when: c.addons.areUnverified, do: c.addons.verify},
 
 		{in: restoring, do: a.correctNodes}, // labels and taints; if asked, also all manifests, Secrets and addons
 

@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.temporal.io/sdk/temporal"
@@ -12,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -23,6 +25,7 @@ type outcome struct {
 	// reduced are the groups that were reduced to their max, and others has a phrase for each thing that was done.
 	reduced, others []string
 	failedAddons    []string
+	worseAddons     health.Conditions
 }
 
 // reporter describes what an upgrade has done, and what not.
@@ -47,6 +50,15 @@ func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, e
 		Upgraded: len(r.State.Upgraded), Nodes: r.Cluster.Observed, Warnings: r.Warnings,
 		Manifests: r.manifests.diff, Bootstrap: r.manifests.bootstrap, Pruned: r.manifests.pruned,
 		Reduced: r.outcome.reduced, Skipped: r.skippedNames(), FailedAddons: r.outcome.failedAddons, Reconnected: r.State.Reconnected,
+		WorseAddons: r.outcome.worseAddons,
+	}
+	for _, c := range out.WorseAddons {
+		if w := (plan.Refusal{Field: "addon " + c.Key, Reason: c.AddonProblem()}); !slices.Contains(out.Warnings, w) {
+			out.Warnings = append(out.Warnings, w)
+		}
+		if !slices.Contains(out.FailedAddons, c.Key) {
+			out.FailedAddons = append(out.FailedAddons, c.Key)
+		}
 	}
 	r.Book.Progress.Failure = runbook.FailureOf(err)
 	switch {

@@ -213,6 +213,19 @@ func (r Record) Installing(a Addon) bool {
 	return a.Rendered.Installs && r.LacksAddon(a.Name) && (a.Rendered.Manifest == Source{} || a.Rendered.Archive == Source{})
 }
 
+// AddonBaseline says how an addon was before a change.
+type AddonBaseline string
+
+// Baselines of addons.
+const (
+	// AddonExcused was not known to be healthy, and may stay so.
+	AddonExcused AddonBaseline = "excused"
+	// AddonUnverified was healthy or absent, and has not been seen healthy since. Until then it fails each apply.
+	AddonUnverified AddonBaseline = "unverified"
+	// AddonVerified was healthy or absent, and healthy at the end of the change.
+	AddonVerified AddonBaseline = "verified"
+)
+
 // FailedAddons says of each addon whose installation, upgrade or removal has failed why that was.
 func (r Record) FailedAddons() []string {
 	var out []string

@@ -68,6 +68,8 @@ type Record struct {
 	Documents []string `json:"documents,omitempty"`
 	// AddonProblems say by the names of addons why their last installation or upgrade has failed.
 	AddonProblems map[string]string `json:"addonProblems,omitempty"`
+	// AddonBaselines say by the names of addons what the last change has to leave them like.
+	AddonBaselines map[string]AddonBaseline `json:"addonBaselines,omitempty"`
 	// Policies are those that Ichor has attached to roles for addons, or is about to, and has not detached.
 	Policies []RolePolicy `json:"policies,omitempty"`
 	// Roles are those of machines and pods in the cloud.

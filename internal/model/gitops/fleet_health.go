@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 )
 
 // NoteCheck notes in a cluster of a fleet what a check has found. The time between two that pass counts as soak. One that fails restarts the
@@ -36,6 +37,19 @@ func NoteCheck(f Fleet, c *FollowedCluster, check RolloutCheck) {
 	default:
 		t.Check.Groups = strings.Join(slices.DeleteFunc(strings.Fields(last.Groups), func(g string) bool { return !hasWord(t.Check.Groups, g) }), " ")
 		t.Check.Missed = changeWith(strings.Fields(last.Missed + " " + t.Check.Missed))
+	}
+}
+
+// JudgeAddons lets the check of a changed cluster fail for an addon that is worse than before. One that is not known counts as no answer.
+func JudgeAddons(t *RolloutStatus, check *RolloutCheck, worse health.Conditions) {
+	for _, c := range worse {
+		result := CheckSilent
+		if c.Status == health.False {
+			result, t.DegradedAddons = CheckFails, changeWith(append(strings.Fields(t.DegradedAddons), c.Key))
+		}
+		if check.Result == CheckHolds || check.Result == CheckSilent && result == CheckFails {
+			check.Result, check.Detail = result, "addon "+c.Key+": "+c.AddonProblem()
+		}
 	}
 }
 

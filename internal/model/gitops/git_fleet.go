@@ -126,6 +126,9 @@ type RolloutStatus struct {
 	// the cluster has recovered.
 	Failing cluster.Duration `json:"failing,omitempty"`
 	Failure string           `json:"failure,omitempty"`
+	// DegradedAddons names those that a check has found worse than before, with spaces between them. They have to be healthy with
+	// any later spec, too, although they are unhealthy before it.
+	DegradedAddons string `json:"degradedAddons,omitempty"`
 	// Pause says how far the halt is with pausing its upgrade.
 	Pause HaltPause `json:"pause,omitempty"`
 }

@@ -17,6 +17,16 @@ func PendingAddons(rec cluster.Record) []string {
 	return out
 }
 
+// UnverifiedAddons names the addons of a record that are cluster.AddonUnverified, except those that are still to be installed or upgraded.
+func UnverifiedAddons(rec cluster.Record) (out []string) {
+	for _, a := range rec.Spec.Addons {
+		if rec.AddonBaselines[a.Name] == cluster.AddonUnverified && !rec.LacksAddon(a.Name) {
+			out = append(out, a.Name)
+		}
+	}
+	return out
+}
+
 // LeftAddons returns those of PendingAddons that another spec has as they are.
 func LeftAddons(rec cluster.Record, spec cluster.Spec) []string {
 	return Except(PendingAddons(rec), ChangedAddons(rec.Spec, spec))

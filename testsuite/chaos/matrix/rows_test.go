@@ -118,7 +118,9 @@ var notHere = map[string]string{
 	"RenewRestoredTokens": "for clusters that are restored",
 
 	// Kills around this are in TestKillMatrixApply.
-	"PruneAddons": "for addons that change or leave a cluster",
+	"PruneAddons":  "for addons that change or leave a cluster",
+	"NoteAddons":   "for changes of a cluster with addons",
+	"VerifyAddons": "for changes of a cluster with addons",
 }
 
 // variants are calls of one activity that create different things, and have rows of their
@@ -178,7 +180,7 @@ var upgradeVariants = map[string][]string{
 
 // addonRows are the calls that change addons, and the record of them.
 var addonRows = []string{
-	"CommitLeg", "InstallAddons complete", "SettleRecord due", "PruneAddons", "SettleRecord pruned addons", "WaitAddons",
+	"CommitLeg", "InstallAddons complete", "SettleRecord due", "PruneAddons", "SettleRecord pruned addons", "WaitAddons", "NoteAddons", "VerifyAddons",
 }
 
 // applyRows are all that must fire in TestKillMatrixApply while everything changes.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +17,8 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
+	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
 // charts gives releases what those of the world lack, by the text of their archives. It notes the calls that are no dry runs.
@@ -167,6 +170,40 @@ func TestInstallAddonsForManifests(t *testing.T) {
 		equal(c, []string{"kinds prepared", "other prepared", "kinds prepared", "other prepared", "kinds"}, calls.all)
 		c.want(slices.Contains(c.objects(), "Thing a"), c.objects())
 	})
+}
+
+// Silence delays no change, excuses no addon that was healthy, and verifies none.
+func TestBaselinesOfSilentAddons(t *testing.T) {
+	small.test(t, func(c *scene) {
+		c.addons("cni", "plain", "sick", "plain")
+		var silent atomic.Bool
+		wrapKube(func(api activities.KubeAPI) activities.KubeAPI { return silentAddons{api, &silent} })(c)
+		c.Edit(func(r *cluster.Record) { r.Phase = cluster.PhaseReady })
+		in, verify := addons.NoteAddonsInput{Ref: ref, Names: []string{"cni", "sick"}}, addons.VerifyAddonsInput{Ref: ref, Within: time.Minute}
+		do(c, c.NoteAddons, in)
+		equal(c, []string{"cni"}, plan.UnverifiedAddons(c.Record()))
+		equal(c, nil, act(c, c.VerifyAddons, verify).Worse)
+		equal(c, nil, plan.UnverifiedAddons(c.Record()))
+
+		silent.Store(true)
+		do(c, c.NoteAddons, in)
+		worse := act(c, c.VerifyAddons, verify).Worse
+		c.want(len(worse) == 1 && worse[0].Key == "cni" && worse[0].Status == health.Unknown, worse)
+		equal(c, []string{"cni"}, plan.UnverifiedAddons(c.Record()))
+	})
+}
+
+type silentAddons struct {
+	activities.KubeAPI
+	silent *atomic.Bool
+}
+
+func (s silentAddons) AddonHealth(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectProblem, error) {
+	if !s.silent.Load() {
+		return s.KubeAPI.AddonHealth(ctx, name, manifest)
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
 }
 
 func TestWaitAddons(t *testing.T) {

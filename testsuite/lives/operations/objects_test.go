@@ -212,6 +212,33 @@ func TestAddonsChange(t *testing.T) {
 	})
 }
 
+// A change fails if it leaves an addon unhealthy that was healthy or absent. So does each later one, until that addon has recovered.
+func TestAddonsAreNoWorseThanBefore(t *testing.T) {
+	on(t, 1, 0, func(o *operator) {
+		leaves := func(failed ...string) api.ApplyResult {
+			o.T.Helper()
+			out := o.applied()
+			o.want(slices.Equal(out.FailedAddons, failed) && len(out.WorseAddons) == len(failed), "failed: %v, want %v", out.FailedAddons, failed)
+			return out
+		}
+		o.World.CrashAddon("demo", "db")
+		o.spec.Addons = []cluster.Addon{addon("db", "second"), addon("web", world.Crashes)}
+		o.wantTexts(fmt.Sprint(leaves("web").Warnings), "Deployment db: 0 of 2 pods", "Deployment web: 0 of 2 pods")
+		began := time.Now()
+		leaves("web")
+		o.want(time.Since(began) < 5*time.Minute, "the same spec has waited for %s", time.Since(began))
+		o.spec.Addons[1] = addon("web", world.Crashes+"-again")
+		leaves("web")
+		o.spec.Addons[1] = addon("web", "fixed")
+		leaves()
+		o.want(leaves().Unchanged, "the same spec changes something")
+
+		o.spec.Talos.Version = newerTalos
+		o.hook("CommitLeg", edited(func(*cluster.Record) { o.World.CrashAddon("demo", "web") }))
+		leaves("web")
+	}, func(s *cluster.Spec) { s.Addons = []cluster.Addon{addon("db", "first")} })
+}
+
 // Talos' bootstrap manifests are applied after each stage, when no kubelet is older. A new kube-proxy comes after the gates of the last
 // node, so they are checked again, and while they fail no resume begins the next stage.
 func TestBootstrapManifestsFollowEachStage(t *testing.T) {

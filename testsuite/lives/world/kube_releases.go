@@ -3,6 +3,7 @@ package world
 import (
 	"bytes"
 	"context"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
@@ -55,6 +56,22 @@ func (k kubeAPI) ReleaseManifest(ctx context.Context, _ cluster.Release) ([]byte
 	return nil, k.Ready(ctx)
 }
 
-func (k kubeAPI) AddonHealth(ctx context.Context, _ string, _ []byte) ([]cluster.ObjectProblem, error) {
-	return nil, k.Ready(ctx)
+// Crashes marks values of an addon with which its pods never become ready.
+const Crashes = "pods-crash"
+
+// CrashAddon keeps the pods of one addon of a cluster from running, whatever its values are. An empty name ends that.
+func (w *World) CrashAddon(clusterName, addon string) {
+	w.change(func() { w.led(clusterName).state.crashing = addon })
+}
+
+func (k kubeAPI) AddonHealth(ctx context.Context, name string, _ []byte) (out []cluster.ObjectProblem, err error) {
+	err = k.read(ctx, func(s *kubeState) error {
+		for object, has := range s.objects {
+			if strings.HasSuffix(object, "/"+name) && has["digest"] != "" && (strings.Contains(has["values"], Crashes) || s.crashing == name) {
+				out = []cluster.ObjectProblem{{Object: "Deployment " + name, Problem: "0 of 2 pods are available: CrashLoopBackOff"}}
+			}
+		}
+		return nil
+	})
+	return out, err
 }

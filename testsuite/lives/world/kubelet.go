@@ -25,6 +25,8 @@ type kubeState struct {
 	// disrupted is when the successor of the last evicted pod is ready.
 	disrupted time.Time
 	owner     cluster.OwnerMark
+	// crashing is the addon of CrashAddon.
+	crashing string
 	// reserved says that it has the admission policy for control planes.
 	reserved bool
 	// hasAgent says that it has the DaemonSet Agent, and agentSkipsPlanes that this has the affinity for other nodes.
@@ -49,7 +51,7 @@ func newKubeState() *kubeState {
 
 func (s *kubeState) clone() *kubeState {
 	out := &kubeState{nodes: map[string]*nodeObject{}, objects: maps.Clone(s.objects), tokens: s.tokens, newest: s.newest, owner: s.owner, reserved: s.reserved}
-	out.hasAgent, out.agentSkipsPlanes = s.hasAgent, s.agentSkipsPlanes
+	out.hasAgent, out.agentSkipsPlanes, out.crashing = s.hasAgent, s.agentSkipsPlanes, s.crashing
 	for name, n := range s.nodes {
 		out.nodes[name] = new(*n)
 	}
