@@ -115,7 +115,8 @@ func affected(e Effect, d difference, was, want cluster.Spec, sizes map[string]i
 		groups = []string{cluster.ControlPlaneGroup}
 		ownImage := d.key == "talos.schematic" || d.key == "talos.extensions"
 		for _, g := range was.NodeGroups {
-			if !ownImage || g.Schematic == "" && len(g.Extensions) == 0 {
+			_, stays := GroupNamed(want, g.Name) // the nodes of a group that goes get nothing
+			if stays && (!ownImage || g.Schematic == "" && len(g.Extensions) == 0) {
 				groups = append(groups, g.Name)
 			}
 		}

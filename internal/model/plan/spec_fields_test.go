@@ -165,6 +165,10 @@ func TestEffects(t *testing.T) {
 			change: func(s *cluster.Spec) { s.Talos.Version, s.Kubernetes.Version = "v1.14.1", "v1.37.0" },
 			want:   []string{"spec.talos.version reboot 6", "spec.kubernetes.version config 6"},
 		},
+		"a version, while a group goes": {
+			change: func(s *cluster.Spec) { s.Talos.Version, s.NodeGroups = "v1.14.1", s.NodeGroups[:1] },
+			want:   []string{"spec.talos.version reboot 5", "spec.nodeGroups[gpu] delete 1"},
+		},
 		"older versions": {
 			change: func(s *cluster.Spec) { s.Talos.Version, s.Kubernetes.Version = "v1.13.4", "v1.36.2" },
 			want:   []string{"spec.talos.version refused -", "spec.kubernetes.version refused -"},
