@@ -1,8 +1,11 @@
 package apply
 
 import (
+	"slices"
+
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -119,9 +122,12 @@ func (all phases) run(ctx workflow.Context, book *runbook.Runbook, in section) e
 			continue
 		}
 		var err error
-		if p.step == "" {
+		switch {
+		case p.step == "":
 			err = p.do(ctx)
-		} else {
+		case in == planning:
+			err = repeatStep(ctx, book, p)
+		default:
 			err = book.Step(ctx, p.step, p.do)
 		}
 		if err != nil || p.last {
@@ -129,6 +135,22 @@ func (all phases) run(ctx workflow.Context, book *runbook.Runbook, in section) e
 		}
 	}
 	return nil
+}
+
+// repeatStep runs a step that each round has. One that finds nothing to say keeps the result and the times of the round that did.
+func repeatStep(ctx workflow.Context, book *runbook.Runbook, p phase) error {
+	at := func() int {
+		return slices.IndexFunc(book.Progress.Steps, func(s api.StepStatus) bool { return s.Name == p.step })
+	}
+	var before api.StepStatus
+	if i := at(); i >= 0 {
+		before = book.Progress.Steps[i]
+	}
+	err := book.Step(ctx, p.step, p.do)
+	if err == nil && before.State == api.StepDone && book.Progress.Steps[at()].Detail == "" {
+		book.Progress.Steps[at()] = before
+	}
+	return err
 }
 
 // steps are the named steps of a section.

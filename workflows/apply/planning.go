@@ -178,7 +178,9 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 			return p.refuse("")
 		}
 	}
-	p.Book.SetDetail(ctx, stepPlan, "%s", phrase.Count(len(p.PlanProgress.Plan.Stages), "stage"))
+	if p.isUnchecked() { // later plans only have what is left of this one
+		p.Book.SetDetail(ctx, stepPlan, "%s", phrase.Count(len(p.PlanProgress.Plan.Stages), "stage"))
+	}
 	return nil
 }
 
