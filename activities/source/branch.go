@@ -42,7 +42,7 @@ func (s *Sources) readBranch(ctx context.Context, src gitops.GitSource, status *
 		}
 	case head == status.Head && status.Rules >= rules:
 		status.Unreachable, status.Since, status.Retry = "", time.Time{}, gitops.CommitRetry{}
-		return nil
+		return s.dropGone(ctx, src, status)
 	}
 	found, err := s.fetch(ctx, src, status)
 	if ctx.Err() != nil {

@@ -42,27 +42,39 @@ func (s *Sources) compareFiles(ctx context.Context, src gitops.GitSource, status
 			return err
 		}
 	}
+	for i := range status.Clusters {
+		if c := &status.Clusters[i]; !present[nameOrFile(*c)] {
+			if c.State != gitops.FollowMissing {
+				c.Changed = status.Commit.ID
+			}
+			withoutSpec(c, gitops.FollowMissing, "its file is gone, and the cluster stays; to delete it: "+string(remedy.Delete(c.Name)))
+		}
+	}
+	slices.SortFunc(status.Clusters, func(a, b gitops.FollowedCluster) int { return strings.Compare(nameOrFile(a), nameOrFile(b)) })
+	if err := s.dropGone(ctx, src, status); err != nil {
+		return err
+	}
+	return relabelAll(ctx, s.Store, src, status.Clusters)
+}
+
+// dropGone forgets what has neither a file nor a cluster or a run of this source. A deletion comes without a commit, so each sync asks.
+func (s *Sources) dropGone(ctx context.Context, src gitops.GitSource, status *gitops.SourceStatus) error {
 	var kept []gitops.FollowedCluster
 	for _, c := range status.Clusters {
-		if !present[nameOrFile(c)] {
+		if c.State == gitops.FollowMissing && c.RunID == "" {
 			owns, err := s.ownsCluster(ctx, src, c)
 			if err != nil {
 				return err
 			}
-			if !owns && c.RunID == "" {
+			if !owns {
 				endStatus(status, c)
-				continue // nothing else is left of it
+				continue
 			}
-			if c.State != gitops.FollowMissing {
-				c.Changed = status.Commit.ID
-			}
-			withoutSpec(&c, gitops.FollowMissing, "its file is gone, and the cluster stays; to delete it: "+string(remedy.Delete(c.Name)))
 		}
 		kept = append(kept, c)
 	}
-	slices.SortFunc(kept, func(a, b gitops.FollowedCluster) int { return strings.Compare(nameOrFile(a), nameOrFile(b)) })
 	status.Clusters = kept
-	return relabelAll(ctx, s.Store, src, kept)
+	return nil
 }
 
 // nameOrFile identifies a cluster in a status. Names have no slash at their beginning.
