@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/starter/changecmd"
 	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/starter/machinecmd"
@@ -45,7 +46,9 @@ read is older than --reconcile-interval plus five node intervals (20 minutes by 
 Stopped or missing machines are detected within --reconcile-interval, or about a minute
 after their node becomes NotReady.
 
-JSON: troubles (what, do), owner (the source; its fleet is the cluster's entry in ichor fleet
+JSON: state (the word that the console shows; lifecycle has one, too), troubles (what, do,
+node, group), changing (set while nodes may lack the recorded versions; oldest has theirs),
+owner (the source; its fleet is the cluster's entry in ichor fleet
 show), groups (read is the time of the last read, silent is set while nodes are unreachable),
 and doing (what, node, group, since, until, waits, seen, retried, do).
 pause and soak are set while they hold up changes, and nodeWork
@@ -171,6 +174,7 @@ func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 			phase += ", " + string(cluster.PhaseUpgrading)
 		}
 		row("Phase", "%s", phase)
+		row("State", "%s", s.State)
 	}
 	if len(s.Labels) > 0 {
 		row("Labels", "%s", show.LabelsText(s.Labels))
@@ -182,7 +186,8 @@ func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 		row("Cloud", "%s", machinecmd.PlaceOf(s.Cloud))
 	}
 	if s.Talos != "" {
-		row("Versions", "Talos %s (config contract %s), Kubernetes %s", s.Talos, s.Contract, s.Kubernetes)
+		talos, kubernetes := s.Changing.Describe(s.Talos, s.Kubernetes)
+		row("Versions", "Talos %s (config contract %s), Kubernetes %s", talos, s.Contract, kubernetes)
 	}
 	if a := s.VersionsAhead; a != (cluster.Components{}) {
 		since := ""
@@ -199,8 +204,12 @@ func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 	if !s.Created.IsZero() {
 		row("Created", "%s, record of %s", s.Created.Local().Format(time.DateTime), s.Updated.Local().Format(time.DateTime))
 	}
-	if s.Lifecycle != nil {
-		row("Last run", "%s, %s, since %s (run %s)", s.Lifecycle.Type, s.Lifecycle.Status, s.Lifecycle.Started.Local().Format(time.DateTime), s.Lifecycle.RunID)
+	if l := s.Lifecycle; l != nil {
+		status := l.Status
+		if l.Running && l.State != report.Running {
+			status += " (" + string(l.State) + ")"
+		}
+		row("Last run", "%s, %s, since %s (run %s)", l.Type, status, l.Started.Local().Format(time.DateTime), l.RunID)
 	}
 	if s.Lifecycle != nil && s.Lifecycle.Origin != nil {
 		row("Spec", "%s", changecmd.OriginText(*s.Lifecycle.Origin))

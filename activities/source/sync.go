@@ -57,6 +57,8 @@ type SourceChange struct {
 	Lose       live.LossConsent `json:"lose,omitempty"`
 	Repository string           `json:"repository"`
 	Commit     string           `json:"commit"`
+	// Subject is that of Commit, unless the source has read a later one.
+	Subject string `json:"subject,omitempty" text:"verbatim"`
 }
 
 // FollowCluster decides what comes next for a cluster of a source: it reads the cluster's record and its latest
@@ -103,6 +105,9 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 		return out, err
 	}
 	err = f.follow(ctx, run, &out)
+	if out.Apply != nil && out.Apply.Commit == status.Commit.ID {
+		out.Apply.Subject = fault.Clip(status.Commit.Subject, 200) // it goes into a memo
+	}
 	return out, err
 }
 

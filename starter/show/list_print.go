@@ -16,15 +16,16 @@ import (
 // PrintClusters prints the table of ichor list. Scripts rely on its first four columns, and on PROBLEM being the last.
 func PrintClusters(out io.Writer, items []clusterview.ListedCluster) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tPHASE\tUPDATED\tUID\tTALOS\tTALOS-SUPPORT\tKUBERNETES\tKUBERNETES-SUPPORT\tLABELS\tPROBLEM")
+	fmt.Fprintln(w, "NAME\tPHASE\tUPDATED\tUID\tTALOS\tTALOS-SUPPORT\tKUBERNETES\tKUBERNETES-SUPPORT\tLABELS\tSTATE\tPROBLEM")
 	for _, i := range items {
 		updated := ""
 		if !i.Updated.IsZero() {
 			updated = i.Updated.Local().Format(time.DateTime)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t", i.Name, i.PhaseText, updated, i.UID)
+		talos, kubernetes := i.Changing.Describe(i.Talos, i.Kubernetes)
 		for _, cell := range []string{
-			i.Talos, string(i.TalosSupport), i.Kubernetes, cmp.Or(i.KubernetesSupportEnds, string(i.KubernetesSupport)), LabelsText(i.Labels),
+			talos, string(i.TalosSupport), kubernetes, cmp.Or(i.KubernetesSupportEnds, string(i.KubernetesSupport)), LabelsText(i.Labels), string(i.State),
 		} {
 			fmt.Fprintf(w, "%s\t", phrase.Printable(cmp.Or(cell, "-")))
 		}

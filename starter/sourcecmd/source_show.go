@@ -68,14 +68,14 @@ for a maintenance window).`,
 
 func printSources(out io.Writer, views []sourceview.SourceView) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tBRANCH\tCOMMIT\tCLUSTERS\tPROBLEM")
+	fmt.Fprintln(w, "NAME\tBRANCH\tCOMMIT\tCLUSTERS\tSTATE\tPROBLEM")
 	for _, v := range views {
 		trouble := v.Trouble()
-		if needs := v.WavesNeed(time.Now()); trouble == "" && len(needs) > 0 {
+		if needs := append(v.WavesNeed(time.Now()), v.FileProblems()...); trouble == "" && len(needs) > 0 {
 			trouble = needs[0].What
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", v.Source.Name, v.Source.Branch, cmp.Or(v.Status.Commit.Short(), "-"), countStates(v.Status.Clusters),
-			phrase.Printable(trouble))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", v.Source.Name, v.Source.Branch, cmp.Or(v.Status.Commit.Short(), "-"), countStates(v.Status.Clusters),
+			v.State, phrase.Printable(trouble))
 	}
 	return w.Flush()
 }
@@ -146,7 +146,7 @@ func printSourceClusters(out io.Writer, v sourceview.SourceView) error {
 	}
 	row("CLUSTER", "WAVE", "STATE", "COMMIT", "FILE")
 	for _, c := range v.Status.Clusters {
-		row(cmp.Or(c.Name, "-"), cmp.Or(c.Wave, "-"), string(c.State), cmp.Or(gitops.GitCommit{ID: c.Commit}.Short(), "-"), phrase.Printable(c.File))
+		row(cmp.Or(c.Name, "-"), cmp.Or(c.Wave, "-"), string(c.State), cmp.Or(gitops.GitCommit{ID: c.CommitOfState()}.Short(), "-"), phrase.Printable(c.File))
 	}
 	if err := w.Flush(); err != nil {
 		return err

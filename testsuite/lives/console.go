@@ -52,8 +52,10 @@ func (l *Life) reported() failures {
 	if l.waves != nil {
 		read(&waves, "fleet", "show", Fleet)
 	}
-	for _, p := range waves.Problems {
-		all.problems[p.What] = false
+	for _, p := range slices.Concat(waves.Problems, source.FileProblems()) {
+		if _, has := all.problems[p.What]; !has {
+			all.problems[p.What] = false
+		}
 	}
 	return all
 }

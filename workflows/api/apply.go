@@ -72,6 +72,8 @@ type SpecOrigin struct {
 	Path       string `json:"path,omitempty" text:"verbatim"`
 	Commit     string `json:"commit,omitempty" text:"verbatim"`
 	Author     string `json:"author,omitempty" text:"verbatim"`
+	// Subject is the first line of the commit's message.
+	Subject string `json:"subject,omitempty" text:"verbatim"`
 }
 
 // UnmarshalJSON remembers every problem, by field and without values. Together with Dropped it is as strict as the CLI.

@@ -121,7 +121,7 @@ func follow(ctx workflow.Context, d *runbook.Caller, from, name string) (gitops.
 
 // apply starts ApplyCluster, which outlives this workflow, and returns its run.
 func apply(ctx workflow.Context, source string, c gitops.FollowedCluster, change source.SourceChange, corrects bool) (string, error) {
-	origin := &api.SpecOrigin{Source: source, Repository: change.Repository, Path: c.File, Commit: change.Commit}
+	origin := &api.SpecOrigin{Source: source, Repository: change.Repository, Path: c.File, Commit: change.Commit, Subject: change.Subject}
 	phase := cluster.PhaseCreating
 	if change.From != "" {
 		phase = cluster.PhaseUpgrading

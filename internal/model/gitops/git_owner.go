@@ -58,8 +58,8 @@ func (c FollowedCluster) Opened(rec cluster.Record) bool {
 type Following struct {
 	Source  GitSource
 	Cluster FollowedCluster
-	// Stale says that the newest commit is refused or cannot be read, so that the file may have changed since.
-	Stale bool
+	// Status is that of the whole source.
+	Status SourceStatus
 	// Err says why the source cannot be read. Nothing else is set then.
 	Err error
 }

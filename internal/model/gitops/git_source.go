@@ -104,6 +104,9 @@ type SourceStatus struct {
 	Unreported string `json:"unreported,omitempty"`
 }
 
+// Stale reports whether the newest commit is refused or cannot be read, so that files may have changed since.
+func (s SourceStatus) Stale() bool { return s.Refused != "" || s.Unreachable != "" }
+
 // CommitRetry says when a commit is read again.
 type CommitRetry struct {
 	Commit   string    `json:"commit"`
@@ -199,6 +202,14 @@ type FollowedCluster struct {
 	Written WrittenStatus `json:"written,omitzero"`
 	// Drift says how the cluster differs from its record. It counts while ShowsDrift.
 	Drift FollowedDrift `json:"drift,omitzero"`
+}
+
+// CommitOfState is the commit that explains State. Commit stays the last good one when the file breaks or vanishes.
+func (c FollowedCluster) CommitOfState() string {
+	if lacksFile(&c) {
+		return c.Changed
+	}
+	return c.Commit
 }
 
 // SourceRequest is what an operator wants from a source. The next run does it.

@@ -53,8 +53,8 @@ func (s Sources) Following(ctx context.Context, records ...cluster.Record) map[s
 			}
 		}
 		for _, c := range status.Clusters {
-			if rec := owned[sources[i]][c.Name]; rec != nil && c.State != gitops.FollowMissing && src.Owns(*rec, c) {
-				out[c.Name] = gitops.Following{Source: src, Cluster: c, Stale: status.Refused != "" || status.Unreachable != ""}
+			if rec := owned[sources[i]][c.Name]; rec != nil && src.Owns(*rec, c) {
+				out[c.Name] = gitops.Following{Source: src, Cluster: c, Status: status}
 			}
 		}
 	})

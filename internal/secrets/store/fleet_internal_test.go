@@ -81,7 +81,8 @@ func TestReadingAFleet(t *testing.T) {
 		if rounds := int(time.Since(start).Seconds()); rounds != 10 {
 			t.Errorf("%d reads follow each other, want 10", rounds)
 		}
-		if len(following) != 197 || following["c1"].Err == nil || following["c4"].Cluster.UID != "u4" {
+		if len(following) != 198 || following["c2"].Cluster.State != gitops.FollowMissing ||
+			following["c1"].Err == nil || following["c4"].Cluster.UID != "u4" {
 			t.Errorf("%d clusters are followed; c1 by %+v, c4 by %+v", len(following), following["c1"], following["c4"])
 		}
 	})

@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
@@ -11,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/preview"
+	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
@@ -26,8 +28,8 @@ type Change struct {
 	State        gitops.FollowState
 	Message      string
 	Digest       string
-	// Removes is what the source deletes only after an approval.
-	Removes []string
+	// Removes is what the source deletes only after an approval, and Approved what has got that.
+	Removes, Approved []string
 	Effects
 	// Diffs are set only with askNodes.
 	Diffs Diffs
@@ -67,16 +69,17 @@ func (s *Service) Change(ctx context.Context, name string, askNodes bool, last C
 	}
 	c := f.Cluster
 	out.Source, out.File, out.State, out.Message, out.Digest = f.Source.Name, c.File, c.State, c.Message, c.Digest
-	out.Repository = f.Source.Repository
-	out.Commit.ID, out.Removes, out.Actions = c.Commit, c.Removes, sourceview.SourceActions(f.Source, c)
+	out.Repository, out.Approved = f.Source.Repository, c.Approved
+	out.Commit.ID, out.Removes, out.Actions = c.CommitOfState(), c.Removes, sourceview.SourceActions(f.Source, c)
 	for i := range out.Actions {
 		out.Actions[i].Seen.UID = rec.Ref.UID
 	}
-	if status, err := st.Sources().Status(ctx, f.Source); err == nil && status.Commit.ID == c.Commit {
-		out.Commit = status.Commit
+	if f.Status.Commit.ID == out.Commit.ID {
+		out.Commit = f.Status.Commit
 	}
 	if c.State == gitops.FollowInvalid || c.State == gitops.FollowMissing {
-		return out, nil // the stored spec is that of an earlier commit
+		out.Digest = "" // it and the stored spec are those of an earlier commit
+		return out, nil
 	}
 	spec, err := st.Sources().Spec(ctx, f.Source, name)
 	switch {
@@ -104,6 +107,26 @@ func (s *Service) Change(ctx context.Context, name string, askNodes bool, last C
 		}
 	}
 	return out, nil
+}
+
+// Left says what a change that has begun has yet to do; nil if none has begun.
+func (c Change) Left(s clusterview.ClusterStatus) []string {
+	if s.Phase != cluster.PhaseReady || s.Upgrade == nil && len(s.Unfinished) == 0 {
+		return nil
+	}
+	out := slices.Clone(s.Unfinished)
+	if u := s.Upgrade; u != nil {
+		out = clusterview.StagesLeft(*u)
+	}
+	for _, f := range c.Changes {
+		if f.Effect == plan.EffectDelete {
+			out = append(out, f.Field+": "+preview.EffectText(f))
+		}
+	}
+	for _, name := range preview.ParseRemovals(c.Approved).Names(preview.Addon) {
+		out = append(out, "addon "+name+": deletes its objects")
+	}
+	return out
 }
 
 // Effects is what the spec of a source does to a cluster.

@@ -71,7 +71,7 @@ func (a sources) ListSources(ctx context.Context, _ SourcesQuery) (SourceList, e
 	}
 	a.addSchedules(ctx, views)
 	for i := range views {
-		views[i].AddActions(time.Now())
+		views[i].Conclude(time.Now())
 	}
 	return SourceList{Sources: views}, nil
 }
@@ -92,7 +92,7 @@ func (a sources) Source(ctx context.Context, r SourceQuery) (sourceview.SourceVi
 	a.addWaits(ctx, &v)
 	views := []sourceview.SourceView{v}
 	a.addSchedules(ctx, views)
-	views[0].AddActions(time.Now())
+	views[0].Conclude(time.Now())
 	return views[0], nil
 }
 

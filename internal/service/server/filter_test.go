@@ -12,11 +12,13 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/people/access"
 	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/internal/service/ops/sourceview"
 )
 
 func TestMachinesOfAnEarlierClusterStayHidden(t *testing.T) {
@@ -68,6 +70,17 @@ func filterFor(t *testing.T, grants string) filter {
 		d.clusters[name] = listed{}
 	}
 	return newFilter(file.For(access.Person{Issuer: "https://issuer", Subject: "1", Groups: []string{"a"}}), d)
+}
+
+func TestStateOfASourceTellsOfNoHiddenCluster(t *testing.T) {
+	v := sourceview.SourceView{State: report.Troubled, Current: true, Status: gitops.SourceStatus{
+		Clusters: []gitops.FollowedCluster{{Name: "shop", State: gitops.FollowApplied}, {Name: "bank", State: gitops.FollowInvalid}},
+	}}
+	for name, want := range map[string]report.State{"shop": report.Syncing, "bank": report.Troubled} {
+		if got := show(filterFor(t, "{groups: [a], role: viewer, clusters: ["+name+"]}"), v).State; got != want {
+			t.Errorf("a viewer of %s sees %q, want %q", name, got, want)
+		}
+	}
 }
 
 func TestNamesAreHiddenOnlyWhereIchorPutsThem(t *testing.T) {

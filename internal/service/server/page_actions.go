@@ -183,7 +183,7 @@ func (b buttonForm) skipNode(ctx context.Context) (string, report.Warned, error)
 
 func (b buttonForm) backUp(ctx context.Context) (string, report.Warned, error) {
 	r, err := ops.Backup.Call(ctx, b.api, b.forCluster())
-	return "A backup of " + b.Cluster + " has started. Its result appears under Backups.", r.Warned, err
+	return "For the state of this backup, see Backups on the page of " + b.Cluster + ".", r.Warned, err
 }
 
 func (b buttonForm) scale(ctx context.Context) (string, report.Warned, error) {

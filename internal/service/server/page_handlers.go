@@ -134,12 +134,7 @@ func (v *pageRequest) cluster(ctx context.Context) (ui.Page, error) {
 	page := ui.Cluster{Frame: v.frame, Status: show(v.filter, s.value), Server: v.guard.s.site.String()}
 	on := access.Cluster{Name: ref.Name, Labels: s.value.Labels}
 	page.SeesAccess, page.GetsKubeconfig = !page.Local && v.Rights.May(access.ViewAccess, on), v.Rights.May(access.Kubeconfig, on)
-	if o := s.value.Owner; o != nil {
-		if sources := v.reader.allSources(ctx); sources.err == nil && time.Since(sources.at) <= ui.OldAfter {
-			sources.value.Sources = without(sources.value.Sources, func(one sourceview.SourceView) bool { return one.Source.Name != o.GitSource.Name })
-			page.Sources = v.followed(sources.value)
-		}
-	}
+	page.Source = v.sourceOf(ctx, s.value)
 	if s.value.Phase.Managed() {
 		backups, unread := partOf(v, v.reader.backupsOf(ctx, s.value))
 		page.Backups, page.BackupsUnread = backups.Own, unread
@@ -152,6 +147,23 @@ func (v *pageRequest) cluster(ctx context.Context) (ui.Page, error) {
 	visible := audit.VisibleTo(v.Rights, func(_, uid string) (map[string]string, bool) { return s.value.Labels, uid == ref.UID && uid != "" })
 	page.Trail, page.TrailUnread = without(trail.Entries, func(e audit.Entry) bool { return !visible(e) }), unread
 	return page, nil
+}
+
+// sourceOf returns the source that follows a cluster; zero if there is none, or it was not read lately.
+func (v *pageRequest) sourceOf(ctx context.Context, s clusterview.ClusterStatus) ui.Followed {
+	if s.Owner == nil {
+		return ui.Followed{}
+	}
+	if _, object := s.Owner.Object(); object { // it has no branch to read
+		return ui.Followed{View: sourceview.SourceView{Current: s.Health != report.StateUnknown}}
+	}
+	if all := v.reader.allSources(ctx); all.err == nil && time.Since(all.at) <= ui.OldAfter {
+		all.value.Sources = without(all.value.Sources, func(one sourceview.SourceView) bool { return one.Source.Name != s.Owner.GitSource.Name })
+		if found := v.followed(all.value); len(found) > 0 {
+			return found[0]
+		}
+	}
+	return ui.Followed{}
 }
 
 func (v *pageRequest) change(ctx context.Context) (ui.Page, error) {
@@ -170,6 +182,7 @@ func (v *pageRequest) change(ctx context.Context) (ui.Page, error) {
 	}
 	has(v, s)
 	page := ui.Change{Frame: v.frame, Change: show(v.filter, c.value), Status: show(v.filter, s.value), ReadsDiffs: compares}
+	page.Followed = v.sourceOf(ctx, s.value)
 	page.Versions, page.VersionsUnread = v.versions(ctx, s.value)
 	return page, nil
 }

@@ -64,7 +64,7 @@ func (l *pageReader) logOf(ctx context.Context, c cluster.Ref, q ops.LogQuery) s
 
 // versions are those of the nodes while a change has not reached them all. Otherwise pages do without, and the server dials nothing for them.
 func (v *pageRequest) versions(ctx context.Context, s clusterview.ClusterStatus) ([]live.NodeReport, string) {
-	if s.Upgrade == nil && len(s.Unfinished) == 0 || s.Phase != cluster.PhaseReady {
+	if s.Changing == nil {
 		return nil, ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // the server may have no route to the cluster

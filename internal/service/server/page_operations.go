@@ -27,7 +27,7 @@ func (v *pageRequest) operations(ctx context.Context) (ui.Page, error) {
 	if !has(v, past) {
 		return nil, past.err
 	}
-	page := ui.Operations{Frame: v.frame, Cluster: ref.Name, Operations: show(v.filter, past.value)}
+	page := ui.Operations{Frame: v.frame, Cluster: ref.Name, Operations: show(v.filter, past.value), Latest: s.value.Lifecycle}
 	starts, unread := partOf(v, l.starts.get(ctx, l.s, query[audit.Page]{ref.UID + latest, slowEvery, func(ctx context.Context) (audit.Page, error) {
 		page, err := l.s.trail.Read(ctx, audit.Query{Cluster: ref.Name, Since: s.value.Created.Add(-audit.RunGrace), Limit: audit.MaxLimit})
 		page.Entries = without(page.Entries, func(e audit.Entry) bool { return !e.Run.Started })

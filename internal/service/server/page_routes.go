@@ -108,7 +108,7 @@ func (p *pages) fail(w http.ResponseWriter, r *http.Request, status int, err err
 	}
 	v := p.signedIn(r, status)
 	m := ui.Message{Frame: p.frame(r, v), Title: cmp.Or(failureTitles[status], "Something has failed"), Text: err.Error()}
-	if m.Result == nil {
+	if m.Live = status == http.StatusServiceUnavailable && r.Method == http.MethodGet && showsData(r.URL.Path); m.Result == nil && !m.Live {
 		m.URL = "" // it may have a code
 	}
 	if status != http.StatusMisdirectedRequest {
@@ -121,6 +121,12 @@ func (p *pages) fail(w http.ResponseWriter, r *http.Request, status int, err err
 	if render(w, r, status, page) != nil {
 		http.Error(w, err.Error(), status)
 	}
+}
+
+// showsData reports whether a path is that of a page which only reads, so that its script may ask for it again.
+func showsData(page string) bool {
+	section, _, _ := strings.Cut(strings.TrimPrefix(page, "/"), "/")
+	return page != ui.ExportPath && slices.Contains([]string{"", "clusters", "sources", "machines", "audit", "access"}, section)
 }
 
 // signedIn returns who has met an error; nil if that is not known. It may cost a read of the store, so it counts towards the limits.

@@ -72,8 +72,14 @@ func (w *world) keyboardOnly() {
 	w.tabTo(p, scale)
 	p.Press(browser.Enter)
 	p.Wait(dialog)
+	const size = `document.querySelector("#scale-shop-general [name=to]").value`
+	shown := browser.Evaluate[string](p, size)
+	browser.Evaluate[string](p, size+` = "0"`)
 	p.Press(browser.Escape)
 	p.WaitUntil(`!document.querySelector("` + dialog + `") && document.activeElement.matches("` + scale + `")`)
+	if kept := browser.Evaluate[string](p, size); kept != shown {
+		w.T.Errorf("the closed dialog has the size %s, want %s", kept, shown)
+	}
 	p.Press(browser.Enter)
 	w.tabTo(p, dialog+" [name=to]") // which selects its text
 	p.Press("2" + browser.Enter)

@@ -1,6 +1,7 @@
 package fleets
 
 import (
+	"html"
 	"net/http"
 	"regexp"
 	"strings"
@@ -84,11 +85,14 @@ func TestChangePageDuringAnUpgrade(t *testing.T) {
 			}
 		}
 		left(change, "1 of 3 done", "The spec has v1.14.1")
+		left("/", ">v1.13.5 to v1.14.1<", ">Needs approval<")
+		m.Says("v1.13.5 to v1.14.1", "list")
 
 		m.Cancel()
 		m.Await("the source has noticed", func() bool { return m.State() == gitops.FollowStopped })
 		left(change, "What is left", "The spec has v1.14.1")
 		left(page, "Talos in the spec", "Talos v1.13.5, kubelet", "Talos v1.14.1, kubelet")
+		left("/", ">v1.14.1 in the spec<")
 		m.opens(m.vera, page+"/operations", "Canceled", "source:fleet", "Completed")
 		m.opens(m.vera, page+"/operations?run="+m.Operations()[0].RunID, `class="timeline"`, "is ready")
 
@@ -102,5 +106,57 @@ func TestChangePageDuringAnUpgrade(t *testing.T) {
 		person.Waits = m.Await
 		m.Stopped = nil
 		advice.Follow(t, person, "no operation is running", remedy.ResumeSourceCluster(lives.Fleet, lives.Demo))
+	})
+}
+
+func TestPagesAndCommandsFollowAFileThatBreaks(t *testing.T) {
+	const page, file = "/clusters/demo", "demo.yaml"
+	synctest.Test(t, func(t *testing.T) {
+		l := lives.NewLife(t, nil)
+		l.Followed = true
+		l.AddSource(lives.Fleet)
+		l.Deliver(lives.File{Planes: 1, Max: 3})
+		l.Await("the cluster is ready", func() bool { return l.Steady && l.State() == gitops.FollowApplied })
+		m := newTeam(l, "clusters: [demo]")
+		m.opens(m.vera, page, "Last operation: Creation")
+		upgraded := lives.File{Planes: 1, Max: 3, Talos: 2}
+		m.Deliver(upgraded)
+		m.Await("it is upgraded", func() bool { s, _ := m.Source(); return s.Commit.ID == m.Head && m.State() == gitops.FollowApplied })
+		source, _ := m.Source()
+		m.opens(m.vera, page+"/operations", "<p>Talos v1.13.5 to v1.14.1</p>", "</a> "+html.EscapeString(source.Commit.Subject))
+		m.opens(m.vera, page, "1 stage<", " warning", " to change<")
+
+		for _, step := range []struct {
+			files   map[string]string
+			state   gitops.FollowState
+			problem string
+		}{
+			{m.WithDocuments(map[string]string{file: upgraded.String() + "\nsize: 3\n"}), gitops.FollowInvalid, file + " is corrected"},
+			{map[string]string{"README.md": "empty"}, gitops.FollowMissing, file + " is gone"},
+		} {
+			commit := m.World.Repository(lives.Fleet).Commit(step.files)
+			m.Await("the file is "+string(step.state), func() bool { return m.State() == step.state })
+			m.opens(m.vera, page+"/change", "<code>"+commit[:7], "/commit/"+commit)
+			for _, path := range []string{"/", page, "/sources/fleet"} {
+				m.opens(m.vera, path, ">Problem<", step.problem)
+			}
+			m.opens(m.vera, page, `id="see-change"`)
+			for _, command := range []string{"status demo", "list", "source list"} {
+				if out := m.Run(strings.Fields(command)...).Out; !strings.Contains(out, step.problem) || !strings.Contains(out, "  problem") {
+					t.Errorf("%s lacks the problem or the state:\n%s", command, out)
+				}
+			}
+			m.Says(commit[:7]+"  "+file, "source", "show", lives.Fleet)
+		}
+		m.Deliver(upgraded)
+		m.Await("the file is back", func() bool { return m.State() == gitops.FollowApplied })
+		m.opens(m.vera, page, ">Healthy<", ">Applied<")
+
+		m.World.Repository(lives.Fleet).Commit(map[string]string{"README.md": "retired"})
+		retires := m.Agreeing("source", "list")
+		m.Await("the file is gone", func() bool { return m.State() == gitops.FollowMissing })
+		m.Says(string(remedy.Delete(lives.Demo)), "status", lives.Demo)
+		retires.Types(advice.Words(remedy.Delete(lives.Demo)))
+		m.Slowly("the source has no problem", func() bool { return strings.Contains(retires.Sees(), "  syncing") })
 	})
 }

@@ -90,6 +90,8 @@ func (m *team) pressesButtons() {
 	m.Await("it asks", func() bool { return m.Progress().PendingApproval != "" })
 	first := m.Progress().PendingApproval
 	m.opens(m.vera, page, "Needs the role operator.", `class="timeline"`, "https://temporal.invalid/namespaces/default/workflows/cluster%2Fdemo%2Flifecycle/")
+	m.opens(m.olga, page, "drains and reboots its nodes")
+	m.opens(m.vera, page+"/operations", ">Needs approval<", "<h2>Creation</h2>")
 	early, late := m.form(m.olga, "/", "approve"), m.form(m.otto, page, "approve")
 	m.wantPage(shownForm{m.vera, late.action, late.fields}.send(), http.StatusForbidden, "Not done.", "lacks the role")
 	time.Sleep(time.Second) // for the order of the trail
@@ -117,7 +119,7 @@ func (m *team) pressesButtons() {
 	m.wantPage(scale.send("to", "3"), http.StatusOK, "is set to 3")
 	m.wantPage(scale.send("to", "2"), http.StatusConflict, "has changed from 2 to 3")
 	m.wantTrail(access.Scale, "olga done", "olga failed")
-	m.wantPage(m.form(m.olga, page, "backup").send(), http.StatusOK, "Requested.", "has started")
+	m.wantPage(m.form(m.olga, page, "backup").send(), http.StatusOK, "Requested.", "For the state of this backup")
 	m.Pass(10 * time.Minute)
 	m.opens(m.vera, page, "Healthy", "Readable", "3 of 3 ready")
 	m.opens(m.vera, "/", `4<span class="muted"> / 4 ready`) // its groups are at rest
@@ -170,6 +172,10 @@ func (m *team) pagesWithoutTemporal() {
 		if greenState.MatchString(body) || strings.Contains(body, `action="/actions/`) {
 			m.T.Errorf("without Temporal a page is green, or has a form:\n%s", body)
 		}
+	}
+	node := "/clusters/demo/nodes/" + m.Names(lives.Workers)[0]
+	if a := m.olga.Get(node); a.Status != http.StatusServiceUnavailable || !strings.Contains(a.Body, `<body data-url="`+node+`" data-live>`) {
+		m.T.Errorf("the page of a node has status %d, or does not go on by itself:\n%s", a.Status, a.Body)
 	}
 	m.between.Store(nil)
 	m.opens(m.olga, "/", `class="badge ok"`)

@@ -45,6 +45,14 @@ type Difference struct {
 	Group string `json:"group,omitempty"`
 }
 
+// Node is the name of the node that differs; empty for another part of the cluster.
+func (d Difference) Node() string {
+	if name, is := strings.CutPrefix(d.Where, "node "); is {
+		return name
+	}
+	return ""
+}
+
 func (d Difference) String() string { return d.Where + ": " + d.What }
 
 // UnmarshalJSON replaces the removed flag in the remedies that the histories of 0.8.0 have.

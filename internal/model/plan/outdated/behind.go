@@ -88,9 +88,10 @@ func (s *SupportStatus) compareSpec(rec cluster.Record, from gitops.Following) {
 	switch {
 	case from.Err != nil:
 		s.unknown("the spec in %s: %v", source, from.Err)
+	case c.State == gitops.FollowMissing: // there is no spec to lack
 	case c.State == gitops.FollowInvalid || c.State != gitops.FollowApplied && c.Applied != c.Digest:
 		s.add(BehindSpec, "", "%s of %s is not applied (%s)", c.File, source, c.State)
-	case from.Stale:
+	case from.Status.Stale():
 		s.unknown("the spec in %s: its newest commit has not been synced", source)
 	}
 	if left := UnfinishedChange(rec); len(left) > 0 {

@@ -61,11 +61,14 @@ func TestSupportStatus(t *testing.T) {
 	}{
 		{"up to date", func(*supportCase) {}, fine, nil},
 		{"no source", func(c *supportCase) { c.from = gitops.Following{} }, fine, nil},
-		{"being created", func(c *supportCase) { c.rec.Phase, c.from.Stale = cluster.PhaseCreating, true }, " ", nil},
+		{"being created", func(c *supportCase) { c.rec.Phase, c.from.Status.Refused = cluster.PhaseCreating, "unsigned" }, " ", nil},
 		{"held", state("held", "2"), fine, []string{"spec: a.yaml of source fleet is not applied (held)"}},
 		{"invalid", state(gitops.FollowInvalid, "1"), fine, []string{"spec: a.yaml of source fleet is not applied (invalid)"}},
 		{"paused with its spec", state(gitops.FollowWaiting, "1"), fine, nil},
-		{"source lags", func(c *supportCase) { c.from.Stale = true }, fine, []string{"? the spec in source fleet: its newest commit has not been synced"}},
+		{
+			"source lags", func(c *supportCase) { c.from.Status.Refused = "unsigned" }, fine,
+			[]string{"? the spec in source fleet: its newest commit has not been synced"},
+		},
 		{"source unread", func(c *supportCase) { c.from = gitops.Following{Err: errors.New("no")} }, fine, []string{"? the spec in source fleet: no"}},
 		{"unfinished", func(c *supportCase) { c.rec.Pending = []cluster.Work{{Kind: cluster.WorkGroups}} }, fine, []string{
 			"spec: a change has not finished: nodes, groups and objects may not match the record yet",

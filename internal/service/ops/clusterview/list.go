@@ -12,7 +12,6 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
@@ -29,10 +28,12 @@ type ListedCluster struct {
 	// Problem is why the record cannot be read, or the first few Problems on one line.
 	Problem  string           `json:"problem,omitempty"`
 	Problems []report.Problem `json:"troubles,omitempty"`
-	// Health and Unknown are those of `ichor status`.
-	Health  string            `json:"health,omitempty"`
-	Unknown []string          `json:"unknown,omitempty"`
-	Labels  map[string]string `json:"labels,omitempty"`
+	// State, Changing, Health and Unknown are those of `ichor status`.
+	State    report.State      `json:"state,omitempty"`
+	Changing *VersionChange    `json:"changing,omitempty"`
+	Health   string            `json:"health,omitempty"`
+	Unknown  []string          `json:"unknown,omitempty"`
+	Labels   map[string]string `json:"labels,omitempty"`
 	// Talos and Kubernetes are the recorded versions, which nodes get during an upgrade.
 	Talos      string `json:"talos,omitempty"`
 	Kubernetes string `json:"kubernetes,omitempty"`
@@ -47,8 +48,9 @@ type ListedCluster struct {
 	Overview *Overview `json:"overview,omitempty"`
 
 	record cluster.Record
-	// following is empty for a cluster without a source.
-	following gitops.Following
+	// owner is nil for a cluster without a source, and if ownerErr says why that cannot be read.
+	owner    *sourceview.Owner
+	ownerErr error
 }
 
 // problemsListed limits the problems in a row.
@@ -58,21 +60,22 @@ const problemsListed = 3
 func RowsOf(ctx context.Context, st *store.Store, records []store.Summary) []ListedCluster {
 	following, now := st.Sources().Following(ctx, store.Readable(records)...), time.Now()
 	talos, unread := st.Versions().Talos(ctx)
-	items := []ListedCluster{}
+	items, fleets := []ListedCluster{}, sourceview.Fleets{}
 	for _, r := range records {
 		i := ListedCluster{
 			Ref: r.Ref, Phase: r.Phase, Updated: r.UpdatedAt, Labels: r.Record.Labels, record: r.Record,
 			Talos: r.Record.Pinned.TalosVersion, Kubernetes: r.Record.Pinned.KubernetesVersion,
-			SupportStatus:  outdated.SupportStatusOf(r.Record, following[r.Ref.Name], talos, now),
-			WaitsForPerson: following[r.Ref.Name].Cluster.State == gitops.FollowApproval, following: following[r.Ref.Name],
+			SupportStatus: outdated.SupportStatusOf(r.Record, following[r.Ref.Name], talos, now),
+			owner:         sourceview.OwnerIn(following[r.Ref.Name], r.Record, fleets), ownerErr: following[r.Ref.Name].Err,
 			PhaseText:   ClusterStatus{Phase: r.Phase, unasked: true}.phaseText(time.Time{}),
 			KeptVolumes: cluster.KeptResources(r.Ref.Name, r.Record.KeptVolumes()),
 		}
 		if r.Phase.Managed() {
 			i.Health = report.StateUnknown // until Temporal has answered
 		}
+		i.State = clusterState(r.Phase, i.Health, nil)
 		if r.Err != nil {
-			i.Problem = r.Err.Error()
+			i.Problem, i.State = r.Err.Error(), report.Troubled
 		}
 		if unread != nil && r.Phase == cluster.PhaseReady {
 			i.BehindUnknown = append(i.BehindUnknown, "the releases of Talos: "+unread.Error())
@@ -95,6 +98,14 @@ func WithProblems(
 		if len(items) > 0 {
 			w.Fail("cannot check for problems: %v", err)
 		}
+		for at, i := range items {
+			if i.Problem == "" && i.Phase.Managed() {
+				s := i.recorded()
+				s.Unknown, s.unasked = append(s.Unknown, err.Error()), true
+				s.Conclude(time.Now())
+				items[at].take(s)
+			}
+		}
 		return items
 	}
 	t := &describedOnce{Client: dialed}
@@ -103,10 +114,6 @@ func WithProblems(
 		if name := runs.ClusterOfID(id); id == cluster.LifecycleID(name) && runs.ValidName(name) == nil && unrecorded(name) {
 			items = append(items, ListedCluster{Ref: cluster.Ref{Name: name}})
 		}
-	}
-	var statuses sync.Map
-	statusOf := func(ctx context.Context, src gitops.GitSource) (gitops.SourceStatus, error) {
-		return askOnce(&statuses, src.Name, func() (gitops.SourceStatus, error) { return st.Sources().Status(ctx, src) })
 	}
 	free := make(chan struct{}, groupview.QueriesAtOnce)
 	var wg sync.WaitGroup
@@ -118,18 +125,15 @@ func WithProblems(
 		free <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-free }()
-			s := stateOf(i.Name, i.record)
+			s := i.recorded()
 			s.brief, s.cli = true, q.Installation.TemporalCLI()
 			if overview {
-				s.queryOverview(ctx, q, t, st, foreign, i.following, statusOf)
+				s.queryOverview(ctx, q, t, st, foreign)
 			} else {
-				s.Owner = sourceview.ListedOwner(i.following)
 				s.query(ctx, q, t, st, foreign)
 			}
 			s.Conclude(time.Now())
-			i.setProblems(s.Problems)
-			i.Health, i.Unknown, i.PhaseText, i.WaitsForPerson = s.Health, s.Unknown, s.PhaseText, i.WaitsForPerson || s.WaitsForPerson
-			if overview {
+			if i.take(s); overview {
 				i.Overview = s.overview()
 			}
 		})
@@ -141,6 +145,21 @@ func WithProblems(
 		}
 	}
 	return items
+}
+
+// recorded is the status as far as the store knows it.
+func (i ListedCluster) recorded() ClusterStatus {
+	s := stateOf(i.Name, i.record)
+	if s.Owner = i.owner; i.ownerErr != nil {
+		s.Unknown = append(s.Unknown, "its source: "+i.ownerErr.Error())
+	}
+	return s
+}
+
+// take copies all that Conclude has derived.
+func (i *ListedCluster) take(s ClusterStatus) {
+	i.setProblems(s.Problems)
+	i.State, i.Health, i.Unknown, i.PhaseText, i.WaitsForPerson, i.Changing = s.State, s.Health, s.Unknown, s.PhaseText, s.WaitsForPerson, s.Changing
 }
 
 func (i *ListedCluster) setProblems(all []report.Problem) {

@@ -97,15 +97,16 @@ func nodeWorkProblems(name string, all []NodeWork) (out []report.Problem) {
 		what := "node " + w.Node + " is still being changed by an operation that has ended"
 		switch {
 		case w.Canceled:
-			out = append(out, report.Problem{What: what + "; that work stops at its next safe point"})
+			out = append(out, report.Problem{Node: w.Node, What: what + "; that work stops at its next safe point"})
 		case w.Waits:
 			out = append(out, report.Problem{
-				What: what + ", and that work is blocked", Do: "let it try again: " + remedy.Resume(name) + "; or stop it: " + remedy.Cancel(name),
+				Node: w.Node, What: what + ", and that work is blocked",
+				Do:      "let it try again: " + remedy.Resume(name) + "; or stop it: " + remedy.Cancel(name),
 				Actions: report.Actions(report.ActionResume, report.ActionCancel),
 			})
 		default:
 			out = append(out, report.Problem{
-				What: what + "; it may be drained and rebooted", Do: "let it finish, or stop it at a safe point: " + remedy.Cancel(name),
+				Node: w.Node, What: what + "; it may be drained and rebooted", Do: "let it finish, or stop it at a safe point: " + remedy.Cancel(name),
 				Actions: report.Actions(report.ActionCancel),
 			})
 		}

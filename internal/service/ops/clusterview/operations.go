@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/converter"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/process/connect"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -24,6 +25,8 @@ type Operation struct {
 	runs.Lifecycle
 	// FirstRunID is that of the run which was started.
 	FirstRunID string
+	// From and To are the versions before and after a completed change.
+	From, To plan.Versions
 }
 
 // Operations lists those of a cluster that Temporal still has, the newest first. It needs no worker.
@@ -36,7 +39,7 @@ func Operations(ctx context.Context, t client.Client, payloads converter.DataCon
 		return nil, connect.CLI.Fault("list the operations of cluster "+name, err)
 	}
 	for _, info := range r.GetExecutions() {
-		o := Operation{runs.LifecycleOf(info), info.GetExecution().GetRunId()}
+		o := Operation{Lifecycle: runs.LifecycleOf(info), FirstRunID: info.GetExecution().GetRunId()}
 		switch continued := info.GetStatus() == enumspb.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW; {
 		case !o.Running && o.Ended.Before(rec.CreatedAt): // it was for an earlier cluster of that name
 			return out, nil
@@ -47,6 +50,10 @@ func Operations(ctx context.Context, t client.Client, payloads converter.DataCon
 			continue
 		case o.Running:
 			o.Ended = time.Time{}
+		case o.Status == runs.RunCompleted && o.RunsAs() == api.TypeRollingUpgrade:
+			if r, err := resultOf(ctx, t, name, o.RunID); err == nil { // otherwise the row says less
+				o.Created, o.From, o.To = r.Created, r.From, r.To
+			}
 		case o.ReadEnd(ctx, t, name) != nil:
 			o.Failure = "its cause cannot be read from Temporal"
 		}

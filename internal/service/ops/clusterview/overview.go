@@ -10,11 +10,9 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
-	"github.com/ichor-project/ichor/internal/service/ops/sourceview"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -51,19 +49,13 @@ func (s ClusterStatus) overview() *Overview {
 }
 
 // queryOverview finds all problems that ReadStatus does. The backups are read beside the rest, so that they take no more time.
-func (s *ClusterStatus) queryOverview(
-	ctx context.Context, q *runs.TaskQueue, t client.Client, st *store.Store, foreign []string, f gitops.Following, statusOf sourceview.StatusReader,
-) {
+func (s *ClusterStatus) queryOverview(ctx context.Context, q *runs.TaskQueue, t client.Client, st *store.Store, foreign []string) {
 	backups := stateOf(s.Cluster.Name, s.record)
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		backups.readBackups(ctx, q.Installation, st, backups.record)
 		backups.queryBackups(ctx, t, q.Installation.Payloads())
 	})
-	s.Owner = sourceview.OwnerIn(f, s.record)
-	if err := cmp.Or(f.Err, s.Owner.ReadRollout(ctx, statusOf, s.Cluster.Name)); err != nil {
-		s.Unknown = append(s.Unknown, "its source: "+err.Error())
-	}
 	queryAll(ctx, q, t, st, foreign, s)
 	reading.Wait()
 	s.loss = backups.loss
@@ -104,9 +96,8 @@ func (s ClusterStatus) Steps() []api.StepStatus {
 
 // With returns a row with what a later status of its cluster says. The support of its versions stays as it was.
 func (i ListedCluster) With(s ClusterStatus) ListedCluster {
-	i.setProblems(s.Problems)
-	i.Ref, i.Phase, i.PhaseText, i.Labels, i.Talos, i.Kubernetes = s.Cluster, s.Phase, s.PhaseText, s.Labels, s.Talos, s.Kubernetes
-	i.Health, i.Unknown, i.WaitsForPerson, i.Overview = s.Health, s.Unknown, s.WaitsForPerson, s.overview()
+	i.take(s)
+	i.Ref, i.Phase, i.Labels, i.Talos, i.Kubernetes, i.Overview = s.Cluster, s.Phase, s.Labels, s.Talos, s.Kubernetes, s.overview()
 	return i
 }
 

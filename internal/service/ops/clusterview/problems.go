@@ -42,7 +42,7 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	case s.Upgrade != nil:
 		if s.Upgrade.Blocked != "" {
 			out = append(out, report.Problem{
-				What: "Blocked: " + s.Upgrade.Blocked, Do: unblockAdvice(name, *s.Upgrade),
+				Node: blockedNode(*s.Upgrade).Name, What: "Blocked: " + s.Upgrade.Blocked, Do: unblockAdvice(name, *s.Upgrade),
 				Actions: unblockActions(*s.Upgrade),
 			})
 		}
@@ -62,7 +62,10 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	if s.lacksControlPlanes() {
 		return out // no group can work
 	}
-	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.RefusedFiles(), s.typos, s.loss, openEndpoint(s.record), lacksIsolation(s), lacksRoles(s.record))
+	if out = append(out, s.problemsOfGroups(now)...); s.Phase != cluster.PhaseDeleting {
+		out = append(out, s.Owner.Problems()...)
+	}
+	return slices.Concat(out, s.typos, s.loss, openEndpoint(s.record), lacksIsolation(s), lacksRoles(s.record))
 }
 
 // repairOff tells of a cluster whose node groups were those of an older release.
@@ -146,14 +149,23 @@ func unblockAdvice(name string, s api.UpgradeStatus) remedy.Remedy {
 	return do
 }
 
-// nodeToSkip returns the first blocked node of an upgrade, else the first failed one, else a placeholder. It reports whether the upgrade
-// would skip it: no kubelet may get ahead of a control plane's API server.
-func nodeToSkip(s api.UpgradeStatus) (string, bool) {
+// blockedNode returns the first blocked node of an upgrade, else the first failed one; zero if there is neither.
+func blockedNode(s api.UpgradeStatus) api.NodeRoll {
 	i := slices.IndexFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == upgradeplan.RolloutRunning && n.Blocked })
 	if i < 0 {
 		i = slices.IndexFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == upgradeplan.RolloutFailed })
 	}
 	if i < 0 {
+		return api.NodeRoll{}
+	}
+	return s.Nodes[i]
+}
+
+// nodeToSkip returns the blockedNode, or a placeholder. It reports whether the upgrade would skip it: no kubelet may get ahead of a control
+// plane's API server.
+func nodeToSkip(s api.UpgradeStatus) (string, bool) {
+	n := blockedNode(s)
+	if n.Name == "" {
 		return remedy.Node, true
 	}
 	next := max(s.Stage-1, 0)
@@ -163,7 +175,7 @@ func nodeToSkip(s api.UpgradeStatus) (string, bool) {
 	follows := slices.ContainsFunc(s.Plan.Stages[min(next, len(s.Plan.Stages)):], func(p upgradeplan.StagePlan) bool {
 		return p.Kind == upgradeplan.StageKubernetes
 	})
-	return s.Nodes[i].Name, s.Nodes[i].Role != cluster.RoleControlPlane || !follows
+	return n.Name, n.Role != cluster.RoleControlPlane || !follows
 }
 
 // lastRun tells of the failure of the last run.
@@ -234,10 +246,6 @@ func (s ClusterStatus) bindResumes(all []report.Problem) []report.Problem {
 		}
 	}
 	return all
-}
-
-func waitsForPerson(all []report.Problem) bool {
-	return slices.ContainsFunc(all, report.Problem.WaitsForPerson)
 }
 
 // unblockActions are those of unblockAdvice.

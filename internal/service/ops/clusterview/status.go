@@ -2,7 +2,6 @@
 package clusterview
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -35,9 +34,12 @@ type ClusterStatus struct {
 	Failure    string          `json:"failure,omitempty"`
 	Lifecycle  *runs.Lifecycle `json:"lifecycle,omitempty"`
 	Progress   *api.Progress   `json:"progress,omitempty"`
-	// Health is ok, problem or unknown.
-	Health string            `json:"health,omitempty"`
-	Labels map[string]string `json:"labels,omitempty"`
+	// Health is ok, problem or unknown. State also tells a wait from a problem, and has the phases.
+	Health string       `json:"health,omitempty"`
+	State  report.State `json:"state,omitempty"`
+	// Changing is set while nodes may lack the recorded versions.
+	Changing *VersionChange    `json:"changing,omitempty"`
+	Labels   map[string]string `json:"labels,omitempty"`
 	// Owner is the source that follows the cluster.
 	Owner *sourceview.Owner `json:"owner,omitempty"`
 	// VersionsAhead are the versions of an unfinished upgrade that new control planes get, AheadSince a time before which none had them.
@@ -131,8 +133,7 @@ func ReadStatus(ctx context.Context, q *runs.TaskQueue, name string) (ClusterSta
 	}
 	s := stateOf(name, rec)
 	s.cli = q.Installation.TemporalCLI()
-	s.Owner, err = sourceview.OwnerOf(ctx, st, rec)
-	if err = cmp.Or(err, s.Owner.ReadRollout(ctx, st.Sources().Status, name)); err != nil {
+	if s.Owner, err = sourceview.OwnerOf(ctx, st, rec); err != nil {
 		s.Unknown = append(s.Unknown, "its source: "+err.Error())
 	}
 	s.readBackups(ctx, q.Installation, st, rec)

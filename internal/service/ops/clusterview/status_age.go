@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
@@ -33,7 +32,7 @@ func (s ClusterStatus) phaseText(now time.Time) string {
 func (s *ClusterStatus) Conclude(now time.Time) {
 	addConditions(s, now)
 	s.Problems, s.PhaseText, s.Nodes = s.bindResumes(runs.ForCluster(s.problems(now), s.Cluster, s.Lifecycle)), s.phaseText(now), s.nodes(now)
-	s.WaitsForPerson = waitsForPerson(s.Problems) || s.Owner != nil && s.Owner.State == gitops.FollowApproval
+	s.WaitsForPerson = slices.ContainsFunc(s.Problems, report.Problem.WaitsForPerson)
 	s.uncounted = s.Phase == cluster.PhaseReady && !s.knowsNodes(now)
 	switch {
 	case s.uncounted:
@@ -44,6 +43,13 @@ func (s *ClusterStatus) Conclude(now time.Time) {
 		s.Health = report.StateUnknown
 	default:
 		s.Health = report.StateOK
+	}
+	s.State, s.Changing = clusterState(s.Phase, s.Health, s.Problems), s.versionChange()
+	if s.State == report.Healthy && slices.ContainsFunc(s.BackupAttempts, func(a BackupAttempt) bool { return a.Failure != "" && !a.stopped }) {
+		s.State = report.Degraded
+	}
+	if l := s.Lifecycle; l != nil && l.Running {
+		l.State = s.runningState()
 	}
 }
 

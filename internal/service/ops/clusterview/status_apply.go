@@ -24,24 +24,27 @@ func (s *ClusterStatus) queryUnmet(ctx context.Context, q *runs.TaskQueue, t cli
 	if l == nil || l.Type != api.TypeApplyCluster || l.Status != runs.RunCompleted {
 		return
 	}
-	var err error
-	if s.unmet, err = q.Unmet.Of(name, l.RunID, func() ([]report.Problem, error) { return unmetProblems(ctx, t, name, l.RunID) }); err != nil {
+	r, err := q.Applied.Of(name, l.RunID, func() (api.ApplyResult, error) { return resultOf(ctx, t, name, l.RunID) })
+	if err != nil {
 		s.Unknown = append(s.Unknown, err.Error())
 	}
+	s.unmet, l.Created = unmetProblems(name, r), r.Created
 }
 
-// unmetProblems returns what the comparison at the end of a completed run of ApplyCluster has found missing. It needs no worker.
-func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]report.Problem, error) {
+// resultOf returns the result of a completed run, as far as it has the fields of an apply. It needs no worker.
+func resultOf(ctx context.Context, t client.Client, name, runID string) (r api.ApplyResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, runs.QueryTimeout)
 	defer cancel()
-	var r api.ApplyResult
-	if err := t.GetWorkflow(ctx, cluster.LifecycleID(name), runID).Get(ctx, &r); err != nil {
-		return nil, connect.CLI.Fault("ask what the last apply has left", err)
-	}
-	var out []report.Problem
+	err = t.GetWorkflow(ctx, cluster.LifecycleID(name), runID).Get(ctx, &r)
+	r.UpgradeResult = api.UpgradeResult{From: r.From, To: r.To} // the rest is large, and a server keeps a result for each cluster
+	return r, connect.CLI.Fault("ask what the last apply has left", err)
+}
+
+// unmetProblems returns what the comparison at the end of an apply has found missing.
+func unmetProblems(name string, r api.ApplyResult) (out []report.Problem) {
 	for _, d := range driftplan.Unmet(r.Differences) {
 		if !d.Watched {
-			out = append(out, report.Problem{What: "after the last apply: " + d.String(), Do: d.Remedy})
+			out = append(out, report.Problem{Node: d.Node(), What: "after the last apply: " + d.String(), Do: d.Remedy})
 		}
 	}
 	for _, u := range r.Unknown {
@@ -50,7 +53,7 @@ func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]
 	if more := len(out) - phrase.MostNamed; more > 0 {
 		out = append(out[:phrase.MostNamed], report.Problem{What: fmt.Sprintf("after the last apply: %d more", more), Do: "list all: " + remedy.Drift(name)})
 	}
-	return out, nil
+	return out
 }
 
 // originOf returns where the spec of a run of ApplyCluster comes from; nil if that is not known.

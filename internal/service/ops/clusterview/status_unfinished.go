@@ -149,6 +149,7 @@ func (s unfinished) leftControlPlanes() []report.Problem {
 	for _, n := range s.record.ControlPlanes {
 		if !slices.ContainsFunc(members, func(m api.GroupMember) bool { return m.ID == n.MachineID }) {
 			out = append(out, report.Problem{
+				Group: cluster.ControlPlaneGroup, Node: n.Name,
 				What:    "the record and the endpoint still have control plane " + n.Name + ", whose machine is gone",
 				Do:      "finish its replacement: " + remedy.ReplaceMember(name, n.Name),
 				Actions: []report.Action{{Kind: report.ActionReplace, Group: cluster.ControlPlaneGroup, Node: n.Name}},
@@ -185,12 +186,13 @@ func (s unfinished) leftNodes() []report.Problem {
 			case h.Removal:
 				if !released {
 					out = append(out, report.Problem{
-						What: "node " + h.Node + " is cordoned for a removal that has not finished",
-						Do:   "finish or revert it with the cluster's file: " + remedy.ReleaseNodes(remedy.File),
+						Group: g.Group, Node: h.Node, What: "node " + h.Node + " is cordoned for a removal that has not finished",
+						Do: "finish or revert it with the cluster's file: " + remedy.ReleaseNodes(remedy.File),
 					})
 				}
 			case h.Holder == "":
 				out = append(out, report.Problem{
+					Group: g.Group, Node: h.Node,
 					What: "node " + h.Node + " is cordoned for a deletion that has stopped", Do: "replace it: " + remedy.Replace(s.Cluster.Name, h.Node),
 					Actions: []report.Action{{Kind: report.ActionReplace, Group: g.Group, Node: h.Node}},
 				})
@@ -200,8 +202,8 @@ func (s unfinished) leftNodes() []report.Problem {
 					what = "cordoned and " + what
 				}
 				out = append(out, report.Problem{
-					What: fmt.Sprintf("node %s is %s by work that has ended (%s)", h.Node, what, h.Holder),
-					Do:   "return it to service with the cluster's file: " + remedy.ReleaseNodes(remedy.File),
+					Group: g.Group, Node: h.Node, What: fmt.Sprintf("node %s is %s by work that has ended (%s)", h.Node, what, h.Holder),
+					Do: "return it to service with the cluster's file: " + remedy.ReleaseNodes(remedy.File),
 				})
 			}
 		}

@@ -26,7 +26,7 @@ func TestStatusTellsOfWaves(t *testing.T) {
 		{opstest.Halted(opstest.LargeFleet(), "", "staging-004"), "staging-004", "continue with: ichor fleet resume fleet", ""},
 	} {
 		s := ClusterStatus{
-			Cluster: cluster.Ref{Name: tc.name}, Owner: &sourceview.Owner{Rollout: sourceview.RolloutOf(tc.v.Source, tc.v.Status, tc.name, opstest.T0)},
+			Cluster: cluster.Ref{Name: tc.name}, Owner: &sourceview.Owner{Rollout: tc.v.Fleet(opstest.T0).RolloutOf(tc.name)},
 		}
 		var out strings.Builder
 		summarize(&out, &s)

@@ -172,7 +172,7 @@ func pausedWork(all []Work) []report.Problem {
 	var out []report.Problem
 	for _, w := range all {
 		if w.Paused {
-			out = append(out, report.Problem{What: "an activity is paused in Temporal: " + w.What, Do: w.Do})
+			out = append(out, report.Problem{Group: w.Group, Node: w.Node, What: "an activity is paused in Temporal: " + w.What, Do: w.Do})
 		}
 	}
 	return out

@@ -1,6 +1,7 @@
 package clusterview
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -93,15 +94,30 @@ func awaitsOperator(s api.UpgradeStatus, name string) []report.Problem {
 	return out
 }
 
-// stageEffect is empty for a step before or after the stages.
+// stageEffect is empty for a step after the stages. Before the first change, the upgrade has no current stage yet.
 func stageEffect(s api.UpgradeStatus) string {
-	if s.Stage < 1 || s.Stage > len(s.Plan.Stages) || len(s.Nodes) > 0 && !slices.ContainsFunc(s.Nodes, func(n api.NodeRoll) bool {
+	if max(s.Stage, 1) > len(s.Plan.Stages) || len(s.Nodes) > 0 && !slices.ContainsFunc(s.Nodes, func(n api.NodeRoll) bool {
 		return n.State == upgradeplan.RolloutPending
 	}) {
 		return ""
 	}
-	stage := s.Plan.Stages[s.Stage-1]
-	return "The current stage, " + stage.Text() + ", " + stage.Effect() + "."
+	stage, which := s.Plan.Stages[max(s.Stage, 1)-1], "current"
+	if s.Stage == 0 {
+		which = "first"
+	}
+	return "The " + which + " stage, " + stage.Text() + ", " + stage.Effect() + "."
+}
+
+// StagesLeft describes the stages that an upgrade has not finished, and what follows them.
+func StagesLeft(u api.UpgradeStatus) (out []string) {
+	for i := max(u.Stage-1, 0); i < len(u.Plan.Stages); i++ {
+		stage, nodes := u.Plan.Stages[i], phrase.Count(len(u.Plan.Stages[i].Nodes), "node")
+		if i == u.Stage-1 {
+			nodes = cmp.Or(RolloutCount(u.Nodes), nodes)
+		}
+		out = append(out, stage.Text()+" ("+nodes+"): "+stage.Effect())
+	}
+	return append(out, "the upgrade checks the cluster, and applies settings, addons and manifests")
 }
 
 // WaitReasons are the reasons why no node is started now.

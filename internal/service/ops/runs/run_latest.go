@@ -30,6 +30,10 @@ type Lifecycle struct {
 	Status  string    `json:"status"`
 	Started time.Time `json:"started"`
 	Running bool      `json:"running"`
+	// State is Status, or what a running one waits for, as far as that has been asked.
+	State report.State `json:"state,omitempty"`
+	// Created says that it is a completed run of ApplyCluster that has created the cluster.
+	Created bool `json:"created,omitempty"`
 	// Failure is why it ended without success.
 	Failure string `json:"failure,omitempty"`
 	// Remedy is the first remedy that Failure advises, if it advises one.
@@ -53,12 +57,24 @@ type Lifecycle struct {
 // RunsAs is the workflow type whose steps, queries and requests the run has.
 func (l Lifecycle) RunsAs() string { return api.RunsAs(l.Type, l.phase) }
 
+// Kind is the workflow type that says best what the run does. Every apply that has succeeded runs as an upgrade, also one that has created
+// the cluster.
+func (l Lifecycle) Kind() string {
+	if l.Created || l.RunsAs() == api.TypeProvisionCluster {
+		return api.TypeProvisionCluster
+	}
+	return l.Type
+}
+
 // LifecycleOf returns a run under a cluster's lock.
 func LifecycleOf(info *workflowpb.WorkflowExecutionInfo) Lifecycle {
 	l := Lifecycle{
 		Type: info.GetType().GetName(), RunID: info.GetExecution().GetRunId(),
 		Status:  strings.ToLower(info.GetStatus().String()),
 		Started: info.GetStartTime().AsTime(), Running: api.Running(info.GetStatus()), Queue: info.GetTaskQueue(), Ended: info.GetCloseTime().AsTime(),
+	}
+	if l.State = report.State(l.Status); l.Running {
+		l.State = report.Running
 	}
 	if p := info.GetSearchAttributes().GetIndexedFields()[api.AttrPhase.GetName()]; p != nil {
 		_ = converter.GetDefaultDataConverter().FromPayload(p, &l.phase) // another tool may have set a value of another type
@@ -145,11 +161,7 @@ func (l Lifecycle) Problem(name string) report.Problem {
 	if l.Status == canceled || l.Status == Terminated {
 		verdict = " has ended: "
 	}
-	kind := l.Type
-	if l.RunsAs() == api.TypeProvisionCluster { // also an apply that creates, whose machines people may not want to keep
-		kind = api.TypeProvisionCluster
-	}
-	return report.Problem{What: l.Type + verdict + l.Failure, Do: api.AdviceAfter(kind, name, l.Remedy)}
+	return report.Problem{What: l.Type + verdict + l.Failure, Do: api.AdviceAfter(l.Kind(), name, l.Remedy)}
 }
 
 // UpgradeOf queries the status of an upgrade. Without a run id it is the latest run under the cluster's lock.

@@ -25,10 +25,11 @@ import (
 type TaskQueue struct {
 	Installation Installation
 	Monitors     Monitors
-	// Compared are comparisons without nodes, Members the nodes of groups, and Unmet and Typos problems of the last apply and of documents.
-	Compared     ResultCache[preview.Documents]
-	Members      ResultCache[[]api.MemberStatus]
-	Unmet, Typos ResultCache[[]report.Problem]
+	// Compared are comparisons without nodes, Members the nodes of groups, Applied the result of the last apply, and Typos problems of documents.
+	Compared ResultCache[preview.Documents]
+	Members  ResultCache[[]api.MemberStatus]
+	Applied  ResultCache[api.ApplyResult]
+	Typos    ResultCache[[]report.Problem]
 }
 
 // Name is that of the task queue.

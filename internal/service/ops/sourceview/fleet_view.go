@@ -137,10 +137,7 @@ func (v SourceView) Fleet(now time.Time) FleetView {
 			out.Clusters = append(out.Clusters, fleetClusterOf(c, "", gitops.WaveCluster{Stage: gitops.FleetHeld}))
 		}
 	}
-	if why := v.Trouble(); why != "" {
-		out.Problems = append(out.Problems, report.Problem{What: "source " + v.Source.Name + ": " + why})
-	}
-	out.Problems = slices.Concat(out.Problems, fleetProblems(v.Source, f), out.waveProblems())
+	out.Problems = slices.Concat(v.ownProblem("source "+v.Source.Name+": "), fleetProblems(v.Source, f), out.waveProblems())
 	return out
 }
 
@@ -269,17 +266,6 @@ func failedInWave(source string, c FleetCluster) []report.Problem {
 	return []report.Problem{{What: "it has failed in wave " + c.Wave + ": " + c.Failure, Do: afterFailure(source)}}
 }
 
-// ListedOwner has what a list shows of the owner of a cluster; nil if that is nothing.
-func ListedOwner(f gitops.Following) *Owner {
-	c := fleetClusterOf(f.Cluster, f.Cluster.Wave, gitops.WaveCluster{})
-	if c.Failure == "" {
-		return nil
-	}
-	return &Owner{
-		Owner: cluster.Owner{Source: f.Source.Name}, State: c.State, Rollout: &ClusterRollout{Problems: failedInWave(f.Source.Name, c)}, GitSource: f.Source,
-	}
-}
-
 // Names returns those of some of the clusters.
 func (v FleetView) Names(wanted func(FleetCluster) bool) (out []string) {
 	for _, c := range v.Clusters {
@@ -299,22 +285,6 @@ type ClusterRollout struct {
 	Note string `json:"note,omitempty"`
 }
 
-// StatusReader reads the status of a source.
-type StatusReader func(context.Context, gitops.GitSource) (gitops.SourceStatus, error)
-
-// ReadRollout sets Rollout, if the source has waves.
-func (o *Owner) ReadRollout(ctx context.Context, read StatusReader, name string) error {
-	if o == nil || o.GitSource.Waves == "" {
-		return nil
-	}
-	status, err := read(ctx, o.GitSource)
-	if status.Head != "" {
-		o.wavesProblem = status.Fleet.Problem
-	}
-	o.Rollout = RolloutOf(o.GitSource, status, name, time.Now())
-	return err
-}
-
 // RolloutOrNone is empty for a cluster without an owner, or outside a fleet rollout.
 func (o *Owner) RolloutOrNone() ClusterRollout {
 	if o == nil || o.Rollout == nil {
@@ -324,8 +294,8 @@ func (o *Owner) RolloutOrNone() ClusterRollout {
 }
 
 // RolloutOf returns the part of a cluster in the fleet rollout of its source; nil if it has none.
-func RolloutOf(src gitops.GitSource, status gitops.SourceStatus, name string, now time.Time) *ClusterRollout {
-	v := SourceView{Source: src, Status: status}.Fleet(now)
+func (v FleetView) RolloutOf(name string) *ClusterRollout {
+	src, status := v.GitSource, v.Status
 	i := slices.IndexFunc(v.Clusters, func(c FleetCluster) bool { return c.Name == name })
 	if i < 0 {
 		return nil

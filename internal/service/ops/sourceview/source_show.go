@@ -17,6 +17,9 @@ type SourceView struct {
 	Source   gitops.GitSource    `json:"source"`
 	Status   gitops.SourceStatus `json:"status"`
 	Schedule Schedule            `json:"schedule"`
+	// State sums all up. Current says that the source is known to read its branch, so that the states of its clusters are those of now.
+	State   report.State `json:"state,omitempty"`
+	Current bool         `json:"current,omitempty"`
 	// Holds are those of the clusters that have some, by name. Only show reads them.
 	Holds map[string]Holds `json:"holds,omitempty"`
 	// Waits says why the running change of a cluster starts no node, and until when, by name. Only show asks for that.
@@ -26,17 +29,17 @@ type SourceView struct {
 	report.Warned
 }
 
-// AddActions sets the actions for which the source waits.
-func (v *SourceView) AddActions(now time.Time) {
-	if v.Schedule.Paused {
-		v.Actions = append(v.Actions, report.Action{Kind: report.ActionResumeSource, Source: v.Source.Name, Seen: report.Seen{Pause: v.Schedule.SeenPause()}})
-	}
+// Conclude sets the actions for which the source waits, and its state.
+func (v *SourceView) Conclude(now time.Time) {
+	v.Actions = v.resume()
 	for _, p := range v.WavesNeed(now) {
 		v.Actions = append(v.Actions, p.Actions...)
 	}
 	for _, c := range v.Status.Clusters {
 		v.Actions = append(v.Actions, SourceActions(v.Source, c)...)
 	}
+	v.Current = v.Trouble() == "" && v.Status.Commit.ID != "" && !v.Schedule.overdue(now)
+	v.State = v.StateAt(now)
 }
 
 // ReadHolds reads the pauses and soaks of the clusters. A record that cannot be read has none; the state of its cluster says why.

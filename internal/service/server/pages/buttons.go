@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // The buttons that answer no problem.
@@ -72,9 +73,7 @@ func wordsOf(a report.Action) words {
 		},
 		report.ActionResume: {"Resume", "Resume " + a.Cluster, "This ends a pause, and retries what is blocked.", "Resume now"},
 		report.ActionCancel: {
-			"Cancel operation", "Cancel the operation on " + a.Cluster,
-			"It stops at its next safe point. A canceled creation deletes a cluster that has not served yet, unless its spec has onFailure: keep.",
-			"Cancel operation",
+			"Cancel operation", "Cancel the operation on " + a.Cluster, "It stops at its next safe point.", "Cancel operation",
 		},
 		report.ActionApprove: {
 			"Approve", "Approve the next step on " + a.Cluster,
@@ -131,6 +130,9 @@ func (v *view) buttons(actions ...report.Action) (out buttons) {
 		if l := v.running[a.Cluster]; a.Kind == report.ActionCancel && l != nil && l.Running {
 			w.label = "Cancel " + strings.ToLower(operationName(*l))
 			w.title = w.label + " on " + a.Cluster
+			if l.Kind() == api.TypeProvisionCluster || l.RunsAs() == api.TypeApplyCluster { // which may yet create
+				w.text += " A canceled creation deletes a cluster that has not served yet, unless its spec has onFailure: keep."
+			}
 		}
 		b := button{Kind: a.Kind, Label: w.label, Primary: len(out.All) == 0 && report.Problem{Actions: []report.Action{a}}.WaitsForPerson()}
 		switch {

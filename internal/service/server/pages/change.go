@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
@@ -21,6 +20,8 @@ type Change struct {
 	Frame
 	Change ops.Change
 	Status clusterview.ClusterStatus
+	// Followed is the source, if that could be read.
+	Followed Followed
 	// Versions are those of the nodes during a change, unless VersionsUnread says why they are not known.
 	Versions       []live.NodeReport
 	VersionsUnread string
@@ -41,6 +42,7 @@ type Wave struct {
 type changeView struct {
 	ops.Change
 	Badge      badge
+	Trouble    string
 	Rows       []changeRow
 	Approve    *form
 	Buttons    buttons
@@ -67,19 +69,9 @@ type versionRow struct {
 
 func (p Change) left(v *view) *leftView {
 	s := p.Status
-	if s.Phase != cluster.PhaseReady || s.Upgrade == nil && len(s.Unfinished) == 0 {
+	out := &leftView{Texts: p.Change.Left(s), Unread: p.VersionsUnread}
+	if out.Texts == nil {
 		return nil
-	}
-	out := &leftView{Texts: s.Unfinished, Unread: p.VersionsUnread}
-	if u := s.Upgrade; u != nil {
-		out.Texts = nil
-		for i := max(u.Stage-1, 0); i < len(u.Plan.Stages); i++ {
-			stage, nodes := u.Plan.Stages[i], phrase.Count(len(u.Plan.Stages[i].Nodes), "node")
-			if i == u.Stage-1 {
-				nodes = cmp.Or(clusterview.RolloutCount(u.Nodes), nodes)
-			}
-			out.Texts = append(out.Texts, stage.Text()+" ("+nodes+"): "+stage.Effect())
-		}
 	}
 	v.running = map[string]*runs.Lifecycle{s.Cluster.Name: s.Lifecycle}
 	out.Problems = v.problems(slices.DeleteFunc(slices.Clone(s.Problems), func(one report.Problem) bool { return !one.WaitsForPerson() }))
@@ -139,7 +131,8 @@ func changeRows(all []plan.FieldChange) (out []changeRow) {
 func (p Change) view() *view {
 	c := p.Change
 	v := &view{Frame: p.Frame, template: "change", Title: "Change of " + c.Cluster.Name, Section: "fleet", Live: true}
-	b := changeView{Change: c, Badge: v.followed(c.State, false), Rows: changeRows(c.Changes), Run: v.RunURL(cluster.LifecycleID(c.Cluster.Name), "")}
+	b := changeView{Change: c, Rows: changeRows(c.Changes), Run: v.RunURL(cluster.LifecycleID(c.Cluster.Name), "")}
+	b.Badge, b.Trouble = p.Followed.synced(v, c.State, p.Status.Owner != nil && p.Status.Owner.Paused), p.Followed.View.Trouble()
 	if i := slices.IndexFunc(c.Actions, func(a report.Action) bool { return a.Kind == report.ActionApproveDeletions }); i >= 0 {
 		f := v.form(c.Actions[i])
 		f.Confirm = c.Cluster.Name

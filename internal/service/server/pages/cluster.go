@@ -31,8 +31,8 @@ type Cluster struct {
 	BackupsUnread, DriftUnread, TrailUnread string
 	// Versions are those of the nodes during a change, if they are known.
 	Versions []live.NodeReport
-	// Sources has the one that follows the cluster, if that could be read.
-	Sources []Followed
+	// Source is the one that follows the cluster, if that could be read.
+	Source Followed
 	// Server is the URL for ichor login. SeesAccess says that the person may see who has access, and GetsKubeconfig that they may use kubectl.
 	Server                     string
 	SeesAccess, GetsKubeconfig bool
@@ -53,8 +53,6 @@ type clusterView struct {
 	Commands                                         []remedy.Remedy
 	CheckDrift                                       remedy.Remedy
 	Run, TrailLink                                   string
-	// Upgrading says that nodes may not have the versions of the spec yet.
-	Upgrading bool
 }
 
 type operationView struct {
@@ -104,31 +102,20 @@ func (p Cluster) view() *view {
 	s, name := p.Status, p.Status.Cluster.Name
 	v := &view{Frame: p.Frame, template: "cluster", Title: name, Section: "fleet", Live: true}
 	v.running = map[string]*runs.Lifecycle{name: s.Lifecycle}
-	// The status itself tells of an invalid file.
-	if why := syncProblems(p.Sources)[s.Cluster.UID]; why != "" && (s.Owner == nil || s.Owner.State != gitops.FollowInvalid || p.Sources[0].broken() != "") {
-		s.Problems = append(slices.Clip(s.Problems), report.Problem{What: why})
-	}
 	b := clusterView{
-		Cluster: p, Health: v.health(s.Phase, s.Health, s.Problems, s.WaitsForPerson), Tags: labelsOf(s.Labels),
+		Cluster: p, Health: v.state(s.State), Tags: labelsOf(s.Labels),
 		TalosNote: support(p.SupportStatus.TalosSupport, ""), KubernetesNote: support(p.SupportStatus.KubernetesSupport, p.SupportStatus.KubernetesSupportEnds),
 		Problems: v.problems(s.Problems), Buttons: v.buttons(toolbar(s)...), Operation: v.operation(s), Groups: v.groups(s, p.Versions),
 		Entries:  v.entries(p.Trail),
 		Commands: []remedy.Remedy{remedy.Kubeconfig(name)}, CheckDrift: remedy.Drift(name), Drifted: v.drift(p.Drift),
 		Run: v.RunURL(cluster.LifecycleID(name), ""), TrailLink: link("/audit", "cluster", name),
-		Upgrading: s.Upgrade != nil || len(s.Unfinished) > 0, Attempts: v.attempts(s.BackupAttempts),
+		Attempts: v.attempts(s.BackupAttempts),
 	}
 	if !p.Local {
 		b.Commands = slices.Insert(b.Commands, 0, remedy.Login(p.Server))
 	}
 	if o := s.Owner; o != nil {
-		source := Followed{} // which counts as overdue
-		if len(p.Sources) > 0 {
-			source = p.Sources[0]
-		}
-		b.Sync = source.synced(v, o.State, o.Paused)
-		if len(o.Actions) > 0 {
-			b.Problems = slices.Insert(b.Problems, 0, v.problem(report.Problem{What: syncProblem(o.State, o.Paused), Actions: o.Actions}))
-		}
+		b.Sync = p.Source.synced(v, o.State, o.Paused)
 	}
 	for _, stored := range slices.Backward(p.Backups[max(0, len(p.Backups)-backupsShown):]) {
 		b.Stored = append(b.Stored, backupRow{stored, backupBadge(stored)})
@@ -179,21 +166,12 @@ func (v *view) operation(s clusterview.ClusterStatus) *operationView {
 		return nil
 	}
 	o := &operationView{Lifecycle: *l, Name: operationName(*l), Run: v.RunURL(cluster.LifecycleID(s.Cluster.Name), l.RunID)}
-	waits := s.Upgrade != nil && (s.Upgrade.Paused || s.Upgrade.PendingApproval != "" || s.Upgrade.Blocked != "") ||
-		s.Progress != nil && s.Progress.Blocked != ""
-	switch {
-	case l.Running && waits:
-		o.State = badge{toneWait, "Waiting"}
-	case l.Running:
-		o.State = badge{toneBusy, "Running"}
-	case l.Status == runs.RunCompleted:
-		o.State = badge{toneDone, "Completed"}
-	default:
-		o.State = v.badge(toneBad, l.Status)
+	if o.State = v.state(l.State); l.Failure != "" {
+		o.State.Tone = toneBad
 	}
 	for _, step := range s.Steps() {
 		row := stepRow{StepStatus: step, Badge: v.badge(stepTones[step.State].Tone, stepTones[step.State].Text)}
-		if step.State == api.StepDoing && waits {
+		if step.State == api.StepDoing && o.State.Tone == toneWait {
 			row.Badge = o.State
 		}
 		if !step.Started.IsZero() && (l.Running || !step.Ended.IsZero()) {

@@ -42,13 +42,13 @@ func backup(minutes int) cluster.StoredBackup {
 
 func healthyStatus(name string) clusterview.ClusterStatus {
 	s := clusterview.ClusterStatus{
-		Cluster: cluster.Ref{Name: name, UID: "u1"}, Phase: cluster.PhaseReady, Health: report.StateOK,
+		Cluster: cluster.Ref{Name: name, UID: "u1"}, Phase: cluster.PhaseReady, Health: report.StateOK, State: report.Healthy,
 		Cloud: cluster.Cloud{Provider: "cloudscale", Zone: "lpg1"},
 		Talos: "v1.13.2", Kubernetes: "v1.34.3", Endpoint: "https://203.0.113.10:6443", Created: ago(200000),
 		Labels:    map[string]string{"env": "prod", "team": "shop"},
 		Owner:     &sourceview.Owner{File: "clusters/" + name + ".yaml", State: gitops.FollowApplied},
 		Backup:    &clusterview.BackupState{Last: new(backup(42)), Every: "1h0m0s"},
-		Lifecycle: &runs.Lifecycle{Type: api.TypeApplyCluster, RunID: "run1", Status: runs.RunCompleted, Started: ago(4000)},
+		Lifecycle: &runs.Lifecycle{Type: api.TypeApplyCluster, RunID: "run1", Status: runs.RunCompleted, State: report.Completed, Started: ago(4000)},
 		Progress:  &api.Progress{Steps: []api.StepStatus{{Name: "plan", State: api.StepDone}, {Name: "addons", State: api.StepDone}}},
 		Addons: []clusterview.Addon{
 			{Name: "cilium", Chart: "cilium 1.18.4", Namespace: "kube-system"}, {Name: "cert-manager", Chart: "cert-manager v1.19.1"},
@@ -74,8 +74,10 @@ func upgradingStatus(name string) clusterview.ClusterStatus {
 	s := healthyStatus(name)
 	s.Owner.State = gitops.FollowApplying
 	s.Lifecycle = &runs.Lifecycle{
-		Type: api.TypeRollingUpgrade, RunID: "run2", Running: true, Started: ago(24), Origin: &api.SpecOrigin{Commit: commit.ID, Author: commit.Author},
+		Type: api.TypeRollingUpgrade, RunID: "run2", Running: true, State: report.Running, Started: ago(24),
+		Origin: &api.SpecOrigin{Commit: commit.ID, Author: commit.Author, Subject: commit.Subject},
 	}
+	s.Changing = &clusterview.VersionChange{Oldest: plan.Versions{Talos: "v1.13.0", Kubernetes: s.Kubernetes}}
 	s.Progress.Steps = []api.StepStatus{
 		{Name: "plan and checks", State: api.StepDone, Started: ago(24), Ended: ago(23)},
 		{Name: "etcd snapshot", State: api.StepDone, Started: ago(23), Ended: ago(22)},
@@ -95,6 +97,7 @@ func upgradingStatus(name string) clusterview.ClusterStatus {
 func askingStatus(name string) clusterview.ClusterStatus {
 	s := upgradingStatus(name)
 	s.Upgrade.PendingApproval, s.Health, s.WaitsForPerson = "Kubernetes v1.34.3", report.StateProblem, true
+	s.State, s.Lifecycle.State = report.Waiting, report.NeedsApproval
 	s.Problems = []report.Problem{{
 		What: "upgrade: waits for approval of Kubernetes v1.34.3", Do: "approve it with: " + remedy.Approve(name),
 		Actions: []report.Action{
@@ -108,6 +111,7 @@ func brokenStatus(name string) clusterview.ClusterStatus {
 	s := upgradingStatus(name)
 	node, lost := s.Nodes[2].Name, &s.Nodes[12]
 	s.Health, s.Upgrade.Blocked, s.Upgrade.Nodes[2].Blocked = report.StateProblem, "the drain has timed out", true
+	s.State, s.Lifecycle.State = report.Troubled, report.Blocked
 	lost.Phase, lost.Note = groupview.PhaseNotReady, "the machine is stopped"
 	s.Nodes[20].Phase, s.Addons[1].Failure = api.MemberBooting, "timed out waiting for deployment cert-manager-webhook"
 	s.BackupAttempts = []clusterview.BackupAttempt{{Started: ago(3), Failure: "no control plane answers"}, {Started: ago(1), Scheduled: true}}
@@ -148,7 +152,7 @@ func entries() []audit.Entry {
 func clusterPage(s clusterview.ClusterStatus) Cluster {
 	return Cluster{
 		Frame: frame(), Status: s, Backups: []cluster.StoredBackup{backup(162), backup(102), backup(42)}, Drift: &gitops.FollowedDrift{Read: ago(7)},
-		Trail: entries(), Server: "https://ichor.example.com", Sources: []Followed{followed(false)}, SeesAccess: true, GetsKubeconfig: true,
+		Trail: entries(), Server: "https://ichor.example.com", Source: followed(false), SeesAccess: true, GetsKubeconfig: true,
 	}
 }
 
@@ -170,7 +174,7 @@ func followed(troubled bool) Followed {
 		{Name: "shop-us", Wave: "production", Stage: gitops.FleetHeld, State: gitops.FollowHeld},
 	}}
 	if troubled {
-		f.Waves[2].State, f.Clusters[4].State, v.Actions = gitops.WaveApproval, gitops.FollowApproval, deletion().Actions
+		f.Waves[2].State, f.Clusters[4].State = gitops.WaveApproval, gitops.FollowApproval
 		f.Clusters[1].Check, f.Clusters[1].Detail = gitops.CheckSilent, "the gate error-rate does not answer"
 		f.Problems = []report.Problem{{
 			What: "wave production waits for an approval", Do: "approve these specs with: " + remedy.FleetApproveDigest("main", "production", "9f2c41d07b3e"),
@@ -179,9 +183,10 @@ func followed(troubled bool) Followed {
 	}
 	for _, c := range f.Clusters {
 		v.Status.Clusters = append(v.Status.Clusters, gitops.FollowedCluster{
-			Name: c.Name, File: "clusters/" + c.Name + ".yaml", State: c.State, Commit: commit.ID, Removes: []string{"node group batch"},
+			Name: c.Name, UID: "u1", File: "clusters/" + c.Name + ".yaml", State: c.State, Commit: commit.ID, Removes: []string{"node group batch"},
 		})
 	}
+	v.Conclude(now)
 	return Followed{v, f}
 }
 
@@ -190,12 +195,14 @@ func withFile(state gitops.FollowState, message string) Followed {
 	f := followed(false)
 	f.Fleet, f.View.Status.Fleet = nil, gitops.Fleet{}
 	f.View.Status.Clusters = []gitops.FollowedCluster{{Name: "shop-eu", UID: "u1", File: "clusters/shop-eu.yaml", State: state, Message: message}}
+	f.View.Conclude(now)
 	return f
 }
 
 func unreachable() Followed {
 	f := withFile(gitops.FollowApplied, "")
 	f.View.Status.Unreachable, f.View.Status.Since = "the token has expired", ago(95)
+	f.View.Conclude(now)
 	return f
 }
 
@@ -244,11 +251,11 @@ func nodeExample() Node {
 	s := healthyStatus("shop-eu")
 	s.Nodes[1].Phase = groupview.PhaseNotReady
 	s.Problems = []report.Problem{{
-		What: s.Nodes[1].Name + ": not ready since 2026-12-14 10:12:00", Do: "replace it: " + remedy.Replace("shop-eu", s.Nodes[1].Name),
+		Node: s.Nodes[1].Name, What: s.Nodes[1].Name + ": not ready since 2026-12-14 10:12:00", Do: "replace it: " + remedy.Replace("shop-eu", s.Nodes[1].Name),
 	}}
 	return Node{
 		Frame: frame(), Status: s, Node: s.Nodes[1].Name, ReadsLogs: true, Service: "kubelet",
-		Log: ops.Log{Lines: []string{`{"ts":1797243120,"msg":"Eviction manager: must evict pods to reclaim","resourceName":"ephemeral-storage"}`, "\x1b[2Jexit"}},
+		Log: ops.Log{Lines: []string{`{"ts":1797243120,"msg":"Eviction manager: must evict pods","resourceName":"ephemeral-storage"}`, "\x1b[2Jexit"}},
 		View: ops.NodeView{
 			Machine: &live.MachineReport{
 				Version: "v1.13.0", Stage: "running", Unmet: []string{"services: service kubelet is not healthy"},
@@ -276,7 +283,7 @@ func nodeExample() Node {
 func operationsExample() Operations {
 	upgrade, start := upgradingStatus("shop-eu"), entries()[0]
 	upgrade.Lifecycle.Origin.Source, upgrade.Lifecycle.Origin.Repository, start.Run.RunID = "main", "https://git.example.com/platform/clusters.git", "run1"
-	failed := runs.Lifecycle{Type: api.TypeReplaceNode, Status: "failed", Started: ago(900), Ended: ago(890), Failure: "the cloud has no capacity"}
+	failed := runs.Lifecycle{Type: api.TypeReplaceNode, Status: "failed", State: report.Failed, Started: ago(900), Ended: ago(890), Failure: "no capacity"}
 	return Operations{
 		Frame: frame(), Cluster: "shop-eu", Starts: []audit.Entry{start}, Open: "run2",
 		OperationSteps: clusterview.OperationSteps{Steps: upgrade.Progress.Steps},
@@ -300,7 +307,7 @@ func examples() map[string]Page {
 		Unknown: []string{"group web: no worker has answered"}, SupportStatus: outdated.SupportStatus{TalosSupport: outdated.SupportEnded},
 	}
 	recorded := clusterPage(healthyStatus("shop-eu"))
-	recorded.Frame, recorded.Status.Health = away, report.StateUnknown
+	recorded.Frame, recorded.Status.Health, recorded.Status.State = away, report.StateUnknown, report.Unknown
 	recorded.Status.Groups, recorded.Status.Nodes, recorded.Status.Lifecycle = nil, nil, nil
 	watched, broken := clusterPage(askingStatus("shop-eu")), clusterPage(brokenStatus("shop-eu"))
 	watched.Frame, broken.Drift.Found = viewer, []string{"node shop-eu-web-1: the machine config differs in machine.sysctls"}

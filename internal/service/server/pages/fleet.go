@@ -61,7 +61,7 @@ type clusterRow struct {
 	Talos, Kubernetes               string
 	Nodes, Ready                    int
 	LastBackup                      Moment
-	Health                          badge
+	Health, Waits                   badge
 	Note                            string
 	More                            []report.Problem
 	Attempts                        []attemptRow
@@ -87,7 +87,6 @@ func (p Fleet) view() *view {
 	b := fleetView{Name: p.Name, Selector: p.Selector, Show: p.Show, Total: len(p.Clusters)}
 	waiting, failing := p.problems(v)
 	b.Waiting, b.Failing = listOf(waiting), listOf(failing)
-	unsynced := syncProblems(p.Sources)
 	selector, err := ops.ParseSelector(p.Selector)
 	if err != nil {
 		selector, b.BadSelector = labels.Nothing(), "This is no selector of labels. Write it like env=prod,team!=shop."
@@ -96,9 +95,6 @@ func (p Fleet) view() *view {
 	for _, c := range p.Clusters {
 		if !strings.Contains(c.Name, strings.ToLower(strings.TrimSpace(p.Name))) || !selector.Matches(labels.Set(c.Labels)) {
 			continue
-		}
-		if why := unsynced[c.UID]; why != "" && len(c.Problems) == 0 {
-			c.Problems = append(slices.Clip(c.Problems), report.Problem{What: why})
 		}
 		row := v.clusterRow(c)
 		keys := row.tiles()
@@ -126,7 +122,7 @@ func (p Fleet) view() *view {
 	return v
 }
 
-var urgency = map[tone]int{toneBad: 4, toneWait: 3, toneUnknown: 2, toneBusy: 1}
+var urgency = map[tone]int{toneBad: 4, toneWait: 3, toneWarn: 2, toneUnknown: 2, toneBusy: 1}
 
 // link is a path with the pairs of keys and values that are not empty.
 func link(path string, pairs ...string) string {
@@ -140,7 +136,9 @@ func link(path string, pairs ...string) string {
 }
 
 func (r clusterRow) tiles() []string {
-	keys := phrase.NonEmpty(map[tone]string{toneOK: "healthy", toneBad: "attention", toneWait: "attention", toneUnknown: "unknown"}[r.Health.Tone])
+	keys := phrase.NonEmpty(map[tone]string{
+		toneOK: "healthy", toneBad: "attention", toneWait: "attention", toneWarn: "attention", toneUnknown: "unknown",
+	}[r.Health.Tone])
 	if r.Operation != "" {
 		keys = append(keys, "changing")
 	}
@@ -165,7 +163,7 @@ func (p Fleet) problems(v *view) (waiting, failing []problem) {
 			v.running[c.Name] = c.Overview.Running
 		}
 		for _, t := range c.Problems {
-			if t.WaitsForPerson() && t.Actions[0].Source == "" {
+			if t.WaitsForPerson() && !slices.ContainsFunc(t.Actions, func(a report.Action) bool { return a.Source != "" }) {
 				one := v.problem(t)
 				one.Subject, one.Link = c.Name, ClusterPath(c.Name)
 				waiting = append(waiting, one)
@@ -178,10 +176,10 @@ func (p Fleet) problems(v *view) (waiting, failing []problem) {
 func (v *view) clusterRow(c clusterview.ListedCluster) clusterRow {
 	o := cmp.Or(c.Overview, new(clusterview.Overview))
 	r := clusterRow{
-		Name: c.Name, Provider: o.Provider, Zone: o.Zone, Talos: c.Talos, Kubernetes: c.Kubernetes, Nodes: o.Nodes, Ready: o.Ready, Tags: labelsOf(c.Labels),
-		Health: v.health(c.Phase, c.Health, c.Problems, c.WaitsForPerson), LastBackup: v.Ago(o.Backup.LastAt()), Attempts: v.attempts(o.BackupAttempts),
-		NoBackups: "Unknown",
+		Name: c.Name, Provider: o.Provider, Zone: o.Zone, Nodes: o.Nodes, Ready: o.Ready, Tags: labelsOf(c.Labels), Health: v.state(c.State),
+		LastBackup: v.Ago(o.Backup.LastAt()), Attempts: v.attempts(o.BackupAttempts), NoBackups: "Unknown",
 	}
+	r.Talos, r.Kubernetes = c.Changing.Describe(c.Talos, c.Kubernetes)
 	switch {
 	case len(c.Problems) > 0:
 		r.Note, r.More = c.Problems[0].What, c.Problems[1:]
@@ -196,6 +194,9 @@ func (v *view) clusterRow(c clusterview.ListedCluster) clusterRow {
 	r.TalosNote, r.KubernetesNote = support(c.TalosSupport, ""), support(c.KubernetesSupport, c.KubernetesSupportEnds)
 	if l := o.Running; l != nil {
 		r.Operation, r.Run = operationName(*l), v.RunURL(cluster.LifecycleID(c.Name), l.RunID)
+		if l.State != report.Running {
+			r.Waits = v.state(l.State)
+		}
 	}
 	if i := slices.IndexFunc(o.Steps, func(s api.StepStatus) bool { return s.State != api.StepDone && s.State != api.StepSkipped }); i >= 0 {
 		r.Step = o.Steps[i].Name
@@ -203,32 +204,11 @@ func (v *view) clusterRow(c clusterview.ListedCluster) clusterRow {
 	return r
 }
 
-// health is the one word for a cluster. It is Healthy only if ops says so of a ready cluster.
-func (f Frame) health(phase cluster.Phase, health string, problems []report.Problem, waits bool) badge {
-	switch {
-	case slices.ContainsFunc(problems, func(p report.Problem) bool { return !p.WaitsForPerson() }):
-		return badge{toneBad, "Problem"}
-	case waits || len(problems) > 0:
-		return badge{toneWait, "Waiting"}
-	case phase == cluster.PhaseFailed:
-		return badge{toneBad, "Failed"}
-	case phase == cluster.PhaseDeleted:
-		return f.badge(toneIdle, string(phase))
-	case phase == cluster.PhaseReleased:
-		return f.badge(toneIdle, "unmanaged")
-	case health != report.StateOK || !f.Current():
-		return badge{toneUnknown, "Unknown"}
-	case phase != cluster.PhaseReady:
-		return f.badge(toneBusy, string(phase))
-	}
-	return badge{toneOK, "Healthy"}
-}
-
 // support is empty for a version that is supported.
 func support(s outdated.Support, ends string) badge {
 	switch {
 	case s == outdated.SupportEnded:
-		return badge{toneBad, "Unsupported"}
+		return badge{toneBad, "Support ended"}
 	case s == outdated.SupportEnding && ends != "":
 		return badge{toneWarn, "Support ends " + ends}
 	case s == outdated.SupportEnding:
@@ -240,13 +220,9 @@ func support(s outdated.Support, ends string) badge {
 }
 
 func operationName(l runs.Lifecycle) string {
-	kind := l.RunsAs()
-	if kind == api.TypeRollingUpgrade {
-		kind = l.Type // every apply that has succeeded runs as an upgrade, also one that has created the cluster
-	}
 	return cmp.Or(map[string]string{
 		api.TypeProvisionCluster: "Creation", api.TypeApplyCluster: "Change", api.TypeRollingUpgrade: "Upgrade", api.TypeDeleteCluster: "Deletion",
 		api.TypeReleaseCluster: "Handover", api.TypeImportCluster: "Import", api.TypeRollbackNode: "Rollback of a node", api.TypeRestoreCluster: "Restore",
 		api.TypeReplaceNode: "Replacement of a node", api.TypeRotateSecrets: "Rotation of secrets",
-	}[kind], l.Type)
+	}[l.Kind()], l.Type)
 }

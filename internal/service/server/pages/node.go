@@ -88,7 +88,7 @@ func (p Node) view() *view {
 		member, b.Group = s.Nodes[i], s.Nodes[i].Group
 	}
 	b.Member = v.node(s.Cluster.Name, member, rollsOf(s)[p.Node])
-	b.Problems = v.problems(slices.DeleteFunc(slices.Clone(s.Problems), func(one report.Problem) bool { return !strings.Contains(one.What, p.Node) }))
+	b.Problems = v.problems(slices.DeleteFunc(slices.Clone(s.Problems), func(one report.Problem) bool { return one.Node != p.Node }))
 	if o := p.View.Object; o != nil {
 		b.Talos, b.Kubelet = versionOf(o.Talos, s.Talos), versionOf(o.Kubelet, s.Kubernetes)
 		for _, c := range o.Conditions {

@@ -6,6 +6,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/people/audit"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -14,6 +15,8 @@ type Operations struct {
 	Frame
 	Cluster    string
 	Operations []clusterview.Operation
+	// Latest is the run of the cluster's status, which knows what that waits for.
+	Latest *runs.Lifecycle
 	// Starts are the entries of the trail that have started runs, unless StartsUnread says why they are not known.
 	Starts       []audit.Entry
 	StartsUnread string
@@ -30,8 +33,10 @@ type operationsView struct {
 type operationRow struct {
 	*operationView
 	ID, Took, Link string
-	Start          *audit.Entry
-	Open           bool
+	// Versions are those that it has changed.
+	Versions []string
+	Start    *audit.Entry
+	Open     bool
 }
 
 func (p Operations) view() *view {
@@ -39,6 +44,14 @@ func (p Operations) view() *view {
 	b := operationsView{Operations: p}
 	for _, o := range p.Operations {
 		row := operationRow{ID: o.FirstRunID, Open: o.FirstRunID == p.Open, Link: link(ClusterPath(p.Cluster)+"/operations", "run", o.FirstRunID)}
+		if l := p.Latest; l != nil && l.RunID == o.RunID && l.Running && o.Running {
+			o.State = l.State
+		}
+		for _, c := range [][3]string{{"Talos", o.From.Talos, o.To.Talos}, {"Kubernetes", o.From.Kubernetes, o.To.Kubernetes}} {
+			if c[1] != c[2] && c[1] != "" {
+				row.Versions = append(row.Versions, c[0]+" "+c[1]+" to "+c[2])
+			}
+		}
 		s := clusterview.ClusterStatus{Cluster: cluster.Ref{Name: p.Cluster}, Lifecycle: &o.Lifecycle}
 		if row.Open {
 			s.Progress = &api.Progress{Steps: p.OperationSteps.Steps}

@@ -178,3 +178,14 @@ func (f Frame) badge(t tone, text string) badge {
 	}
 	return badge{cmp.Or(t, toneUnknown), sentence(cmp.Or(text, "unknown"))}
 }
+
+// stateTones lacks the ways in which an operation can end without success, and the states of later releases.
+var stateTones = map[report.State]tone{
+	report.Healthy: toneOK, report.Syncing: toneOK, report.Completed: toneDone, report.Deleted: toneIdle, report.Unmanaged: toneIdle,
+	report.Creating: toneBusy, report.Deleting: toneBusy, report.Running: toneBusy, report.RollingOut: toneBusy,
+	report.Degraded: toneWarn, report.Waiting: toneWait, report.Paused: toneWait, report.NeedsApproval: toneWait, report.Blocked: toneWait,
+	report.Troubled: toneBad, report.Failed: toneBad, report.Halted: toneBad, report.Unreachable: toneBad, report.Refused: toneBad,
+}
+
+// state shows what package ops has derived.
+func (f Frame) state(s report.State) badge { return f.badge(stateTones[s], string(s)) }

@@ -15,8 +15,12 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/people/audit"
+	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
+	"github.com/ichor-project/ichor/internal/service/ops/sourceview"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 var folder = flag.String("examples", "", "folder that gets the HTML of the examples, for work on the style sheet")
@@ -163,15 +167,16 @@ func TestOldDataIsNeverGreen(t *testing.T) {
 }
 
 func TestUnknownIsNeverGreen(t *testing.T) {
-	for _, health := range []string{"", report.StateUnknown, report.StateProblem, "of a later release"} {
+	for _, state := range []report.State{"", report.Unknown, report.Troubled, "of a later release"} {
 		s := healthyStatus("shop")
-		s.Health, s.Owner.State = health, "of a later release"
+		s.State, s.Owner.State = state, "of a later release"
 		for i := range s.Nodes {
 			s.Nodes[i].Phase = report.StateUnknown
 		}
 		source := followed(false)
 		source.Fleet, source.View.Status = nil, gitops.SourceStatus{Commit: commit}
 		source.View.Schedule.Checked = ago(60)
+		source.View.Conclude(now)
 		for _, p := range []Page{
 			Fleet{Frame: frame(), Clusters: []clusterview.ListedCluster{row(s, "prod")}},
 			Cluster{Frame: frame(), Status: s},
@@ -180,7 +185,7 @@ func TestUnknownIsNeverGreen(t *testing.T) {
 			Source{frame(), source},
 		} {
 			if found := green.FindString(html(t, p)); found != "" {
-				t.Errorf("health %q: %T has %s", health, p, found)
+				t.Errorf("state %q: %T has %s", state, p, found)
 			}
 		}
 	}
@@ -196,10 +201,16 @@ func TestWhatPagesSayInOrder(t *testing.T) {
 		return map[bool]string{true: "Needs the role admin."}[shrinks]
 	}
 	all["grows"] = grows
+	asks := operationsExample()
+	asks.Latest = askingStatus("shop-eu").Lifecycle
+	asks.Operations[1].From.Talos, asks.Operations[1].To.Talos = "v1.12.7", "v1.13.0"
+	all["asks"] = asks
 	for name, want := range map[string][]string{
 		"fleet-broken":      {"Waiting for a person", "Review wave", "Review deletions", `popovertarget="approve-billing"`, "cluster-search", "cluster-dev"},
 		"machines":          {"Pool of", ">edge<", ">lab<", "rack1-01", "rack1-02", "Other machines", "rack1-03"},
 		"cluster-upgrading": {">Cancel upgrade<", "5 of 5 ready", "Cancel upgrade on shop-eu"},
+		"fleet":             {"cluster-shop-stage", ">v1.13.0 to v1.13.2<", ">v1.34.3<"},
+		"asks":              {">Needs approval<", commit.Subject, "Talos v1.12.7 to v1.13.0"},
 		"fleet-away":        {"/ 32 were ready"},
 		"filtered":          {"approve-billing", "2 of 8", "cluster-shop-eu", "cluster-shop-us"},
 		"change":            {"spec.nodeGroups[batch]", "deletes 24 machines", "spec.talos.version", "9f2c41d07b3e55aa", "Type <strong>shop-us</strong>"},
@@ -217,6 +228,44 @@ func TestWhatPagesSayInOrder(t *testing.T) {
 				t.Errorf("%s lacks %q at its place", name, text)
 				break
 			}
+		}
+	}
+}
+
+func TestPageOfANodeHasOnlyItsProblems(t *testing.T) {
+	p := nodeExample()
+	other := p.Node + "0"
+	p.Status.Problems = []report.Problem{{Node: other, What: other + " is down"}, {Node: p.Node, What: "its drain is blocked"}}
+	if text := html(t, p); strings.Contains(text, other) || !strings.Contains(text, "Its drain is blocked") {
+		t.Errorf("the page of %s has the problem of %s, or lacks its own:\n%s", p.Node, other, text)
+	}
+}
+
+func TestOnlyTheCancellationOfACreationWarnsOfADeletion(t *testing.T) {
+	for kind, warns := range map[string]bool{api.TypeProvisionCluster: true, api.TypeApplyCluster: true, api.TypeRollingUpgrade: false} {
+		s := healthyStatus("shop-eu")
+		s.Lifecycle = &runs.Lifecycle{Type: kind, Running: true} // an apply without a phase may yet create
+		if got := strings.Contains(html(t, clusterPage(s)), "deletes a cluster"); got != warns {
+			t.Errorf("the dialog for %s warns: %t", kind, got)
+		}
+	}
+}
+
+func TestTimesHaveTheirZoneWithoutTheScript(t *testing.T) {
+	zone, _ := now.Local().Zone()
+	if text := html(t, nodeExample()); !strings.Contains(strings.ReplaceAll(text, "&#43;", "+"), `data-zone="`+zone+`">2026-12-14 10:12:00<`) {
+		t.Errorf("a time lacks the zone %s:\n%s", zone, text)
+	}
+}
+
+func TestWhatIsLeftHasTheDeletions(t *testing.T) {
+	p := begunChange()
+	p.Change.Effects, p.Change.Approved = deletion().Effects, []string{"batch", "addon/cilium"}
+	_, left, _ := strings.Cut(html(t, p), `id="left"`)
+	left, _, _ = strings.Cut(left, "</section>")
+	for _, want := range []string{"Talos v1.13.0 to v1.13.2", "spec.nodeGroups[batch]: drains and deletes 24 machines", "Addon cilium: deletes"} {
+		if !strings.Contains(left, want) {
+			t.Errorf("what is left lacks %q:\n%s", want, left)
 		}
 	}
 }
@@ -252,19 +301,27 @@ func TestWhatKeepsASourceFromSyncingIsShown(t *testing.T) {
 	for cause, source := range map[string]Followed{
 		"he token has expired": unreachable(), "he commit is not signed": refused, "line 7": withFile(gitops.FollowInvalid, "line 7"),
 		"may not use the secret": withFile(gitops.FollowRefused, "may not use the secret"), "no capacity": withFile(gitops.FollowFailed, "no capacity"),
+		"shop-eu.yaml is gone": withFile(gitops.FollowMissing, ""),
 	} {
-		s := healthyStatus("shop-eu")
+		s, v := healthyStatus("shop-eu"), source.View
+		source.View.Conclude(now)
+		s.Owner = sourceview.OwnerIn(gitops.Following{Source: v.Source, Status: v.Status, Cluster: v.Status.Clusters[0]}, cluster.Record{}, sourceview.Fleets{})
+		s.Conclude(now)
 		fleet := html(t, Fleet{Frame: frame(), Clusters: []clusterview.ListedCluster{row(s, "prod")}, Sources: []Followed{source}})
 		_, listed, _ := strings.Cut(fleet, `id="failing"`)
 		if listed, _, _ = strings.Cut(listed, "</section>"); !strings.Contains(listed, cause) || green.MatchString(fleet) {
 			t.Errorf("the first page does not list %q, or is green:\n%s", cause, fleet)
 		}
 		page := clusterPage(s)
-		page.Sources, page.Status.Owner.State = []Followed{source}, source.View.Status.Clusters[0].State
-		text := html(t, page)
-		if page.Status.Owner.State != gitops.FollowInvalid && // the status of such a cluster has the problem
-			(!strings.Contains(text, cause) || strings.Contains(text, ">Healthy<") || strings.Contains(text, ">Applied<")) {
+		page.Source = source
+		if text := html(t, page); !strings.Contains(text, cause) || strings.Contains(text, ">Healthy<") || strings.Contains(text, ">Applied<") {
 			t.Errorf("the cluster's page lacks %q, or is green:\n%s", cause, text)
+		}
+		change := Change{Frame: frame(), Status: s, Followed: source, Change: ops.Change{Source: "main", State: s.Owner.State}}
+		for _, p := range []Page{change, Sources{frame(), []Followed{source}}} {
+			if text := html(t, p); green.MatchString(text) {
+				t.Errorf("%T is green although %s:\n%s", p, cause, text)
+			}
 		}
 	}
 	for _, p := range []Page{Sources{frame(), []Followed{unreachable()}}, Source{frame(), unreachable()}} {
@@ -273,7 +330,7 @@ func TestWhatKeepsASourceFromSyncingIsShown(t *testing.T) {
 		}
 	}
 	unread := clusterPage(healthyStatus("shop-eu"))
-	if unread.Sources = nil; !strings.Contains(html(t, unread), ">Was applied<") {
+	if unread.Source = (Followed{}); !strings.Contains(html(t, unread), ">Was applied<") {
 		t.Error("a file counts as applied although its source could not be read")
 	}
 }

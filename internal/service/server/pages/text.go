@@ -83,6 +83,8 @@ type fragment struct {
 	Text    string
 	Command bool
 	Time    Moment
+	// Zone is that of a time whose text has none.
+	Zone string
 }
 
 // marked finds the commands that a message advises, and its times.
@@ -108,7 +110,11 @@ func prose(message any) (out []fragment) {
 		if rest := len(text) - m[0]; rest < opens && rest > closes {
 			t = time.Time{}
 		}
-		out, text = append(out, fragment{Text: text[:m[0]]}, fragment{Text: text[m[0]:m[1]], Time: at(t)}), text[m[1]:]
+		one := fragment{Text: text[m[0]:m[1]], Time: at(t)}
+		if m[6] < 0 && !t.IsZero() {
+			one.Zone, _ = t.Zone()
+		}
+		out, text = append(out, fragment{Text: text[:m[0]]}, one), text[m[1]:]
 	}
 	return append(out, fragment{Text: text})
 }

@@ -5,9 +5,9 @@ const every = 2000;
 const patience = 10000;
 const url = document.body.dataset.url;
 const live = "live" in document.body.dataset;
-const local = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
-const minutes = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
-const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" });
+const local = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "long" });
+const minutes = new Intl.DateTimeFormat(undefined, { year: "numeric", month: "short", day: "numeric", hour: "numeric", minute: "2-digit", timeZoneName: "short" });
+const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "long" });
 let latest = document; // the newest version of the page
 let answered = Date.now();
 let sending = false;
@@ -15,6 +15,7 @@ let sending = false;
 function localize(root) {
   for (const time of root.querySelectorAll("time")) {
     const at = new Date(time.dateTime);
+    delete time.dataset.zone;
     if ("relative" in time.dataset) time.title = local.format(at);
     else if ("minutes" in time.dataset) time.textContent = minutes.format(at);
     else time.textContent = (time.closest("#age") && Date.now() - at < 12 * 3600e3 ? clock : local).format(at);
@@ -111,6 +112,10 @@ async function refresh() {
   if (answer.status === 429 || answer.status >= 500) throw new Error(answer.statusText);
   const page = new DOMParser().parseFromString(await answer.text(), "text/html");
   if (!page.getElementById("dialogs")) throw new Error("not a page of the console");
+  if (page.getElementById("user") && !document.getElementById("user")) {
+    sending = true; // this is the page of an outage, which has no header
+    return location.reload();
+  }
   localize(page);
   latest = page;
   answered = Date.now();
@@ -137,6 +142,9 @@ document.addEventListener("click", (event) => {
     navigator.clipboard.writeText(document.getElementById(button.dataset.copy).textContent).then(() => (button.textContent = "Copied"));
   }
 });
+
+// What was typed into a dialog goes with it. Its next click would send that otherwise.
+document.addEventListener("beforetoggle", (event) => event.newState === "closed" && event.target.popover && event.target.querySelector("form").reset(), true);
 
 document.addEventListener("submit", (event) => {
   if (event.target.method !== "post") return;
