@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -81,4 +83,30 @@ func TestDeadControlPlaneLeavesBeforeAnUpgrade(t *testing.T) {
 		o.wantPlanes(1)
 		o.equal(o.Machines(planes)[0].Talos, newerTalos)
 	})
+}
+
+// A change that has passed over a dead node fails. Its revert passes over that node, too: without the Kubernetes API, it could not be replaced.
+func TestChangeBesideADeadNodeIsTakenBack(t *testing.T) {
+	on(t, 1, 2, func(o *operator) {
+		o.dies(o.nodes[0])
+		takesBack := func(revert func()) {
+			t.Helper()
+			o.cancelled()
+			revert()
+			o.wantTexts(fmt.Sprint(o.applied().Warnings), o.nodes[0], "is unreachable")
+		}
+		o.spec.Manifests = manifests(world.Broken, "cni")
+		o.apply(api.ApplyInput{})
+		o.blocked("is refused by an admission webhook")
+		takesBack(func() { o.spec.Manifests = nil })
+
+		o.spec.ControlPlane.Patches = patches(sysctl)
+		o.once("ApplyMachineConfig", before(func() { o.hook("WaitGates", givesUp(fault.NotYet, "gate shop")) }))
+		o.apply(api.ApplyInput{})
+		o.blocked("gate shop")
+		takesBack(func() {
+			o.On("WaitGates", nil)
+			o.spec.ControlPlane.Patches = nil
+		})
+	}, withGate)
 }

@@ -15,8 +15,9 @@ type Demand struct {
 	Groups []string
 	// Pool says that the pool is another, which may have other patches for any machine.
 	Pool bool
-	// Unfinished says that nodes may lack what an earlier change has recorded.
+	// Unfinished says that nodes may lack what an earlier change has recorded. Untouched are the groups whose nodes do not.
 	Unfinished bool
+	Untouched  []string
 	// InPlace says that nodes are replaced on their own machines.
 	InPlace bool
 	// Planes says that control planes are added, replaced or connected to another database. Leaving are the machine ids of those that are only removed.
@@ -43,15 +44,16 @@ func (d Demand) needs(n UpgradeNode, rest UpgradePlan) bool {
 			own = own || s.Kind != StageConfig || slices.ContainsFunc(s.Nodes, func(o RolloutNode) bool { return o.Group == n.Group })
 		}
 	}
+	unfinished := d.Unfinished && !slices.Contains(d.Untouched, n.Group)
 	switch {
 	case slices.Contains(d.Leaving, n.Machine):
 		return false
-	case d.Versions, d.InPlace, running && (d.Unfinished || d.Pool || rest.RaisesVersions()):
+	case d.Versions, d.InPlace, running && (unfinished || d.Pool || rest.RaisesVersions()):
 		return true
 	case n.Role == cluster.RoleControlPlane && (d.Planes || len(rest.Stages) > 0):
 		return true
 	}
-	return !n.Former && (own || d.Unfinished)
+	return !n.Former && (own || unfinished)
 }
 
 // WithMachinesOf returns a plan with the stage of another one that replaces machines, which needs no answer of their nodes.
