@@ -28,7 +28,7 @@ func clusterState(phase cluster.Phase, health string, problems []report.Problem)
 }
 
 // runningState says whether the running operation goes on by itself.
-func (s ClusterStatus) runningState() report.State {
+func runningState(s ClusterStatus) report.State {
 	switch u := s.Upgrade; {
 	case u != nil && u.Blocked != "", u == nil && s.Progress != nil && s.Progress.Blocked != "", len(s.cutOff) > 0:
 		return report.Blocked
@@ -48,7 +48,7 @@ type VersionChange struct {
 	Oldest plan.Versions `json:"oldest,omitzero"`
 }
 
-func (s ClusterStatus) versionChange() *VersionChange {
+func versionChange(s ClusterStatus) *VersionChange {
 	switch u := s.Upgrade; {
 	case s.Phase != cluster.PhaseReady:
 	case u != nil && len(u.Plan.Stages) > 0:

@@ -44,12 +44,12 @@ func (s *ClusterStatus) Conclude(now time.Time) {
 	default:
 		s.Health = report.StateOK
 	}
-	s.State, s.Changing = clusterState(s.Phase, s.Health, s.Problems), s.versionChange()
+	s.State, s.Changing = clusterState(s.Phase, s.Health, s.Problems), versionChange(*s)
 	if s.State == report.Healthy && slices.ContainsFunc(s.BackupAttempts, func(a BackupAttempt) bool { return a.Failure != "" && !a.stopped }) {
 		s.State = report.Degraded
 	}
 	if l := s.Lifecycle; l != nil && l.Running {
-		l.State = s.runningState()
+		l.State = runningState(*s)
 	}
 }
 
