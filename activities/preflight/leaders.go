@@ -3,6 +3,7 @@ package preflight
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -34,14 +35,7 @@ func (c *findings) leaders(ctx context.Context) {
 // mayFixLeader reports whether the control planes get other patches while a controller manager or a scheduler keeps exiting on a healthy etcd.
 // Settings that have once passed the health gates can be the cause.
 func (c *findings) mayFixLeader(ctx context.Context) bool {
-	digests := func(s cluster.Spec) (out []string) {
-		for _, p := range s.PatchesOf(cluster.RoleControlPlane, cluster.ControlPlaneGroup) {
-			out = append(out, p.Source.SHA256)
-		}
-		return out
-	}
-	ofEtcd := func(r plan.Refusal) bool { return r.Field == "etcd" }
-	if c.in.OnlyNodes || slices.Equal(digests(c.rec.Spec), digests(c.in.Last.Spec)) || slices.ContainsFunc(c.out.Problems, ofEtcd) {
+	if !changesPlanePatches(c) || !hasHealthyEtcd(c) {
 		return false
 	}
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
@@ -53,4 +47,36 @@ func (c *findings) mayFixLeader(ctx context.Context) bool {
 			return (p.Of == upgradeplan.ComponentControllerManager || p.Of == upgradeplan.ComponentScheduler) && p.Lacks != "" && p.Exit != ""
 		})
 	})
+}
+
+// mayFixExtension reports whether the control planes get other patches or extensions while the service of an extension is down on one of them,
+// and etcd is healthy. Talos does not end its boot without that service, so no wait makes such a node ready.
+func mayFixExtension(ctx context.Context, c *findings) bool {
+	if !changesPlanePatches(c) && c.in.Last.Pinned.Schematic == c.rec.Pinned.Schematic || !hasHealthyEtcd(c) {
+		return false
+	}
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	defer cancel()
+	return slices.ContainsFunc(c.in.Nodes, func(t wire.UpgradeTarget) bool {
+		if !slices.Contains(c.unready, t.Node.Name) {
+			return false
+		}
+		h, _ := c.Machines.Health(ctx, c.bundle, t.Node.Address) // without an answer, the change is refused
+		return slices.ContainsFunc(h.Down, func(s live.DownService) bool { return strings.HasPrefix(s.ID, "ext-") })
+	})
+}
+
+func changesPlanePatches(c *findings) bool {
+	digests := func(s cluster.Spec) (out []string) {
+		for _, p := range s.PatchesOf(cluster.RoleControlPlane, cluster.ControlPlaneGroup) {
+			out = append(out, p.Source.SHA256)
+		}
+		return out
+	}
+	return !slices.Equal(digests(c.rec.Spec), digests(c.in.Last.Spec))
+}
+
+// hasHealthyEtcd reports whether etcd was checked, and has no problem.
+func hasHealthyEtcd(c *findings) bool {
+	return !c.in.OnlyNodes && !slices.ContainsFunc(c.out.Problems, func(r plan.Refusal) bool { return r.Field == "etcd" })
 }

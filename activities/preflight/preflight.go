@@ -89,7 +89,7 @@ type CheckUpgradeResult struct {
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
 	// Early are the changes of configs with which the stages pass.
 	Early []upgradeplan.EarlyConfig `json:"early,omitempty"`
-	// Corrects says that the cluster is unhealthy, and that the change may fix a component that does not run.
+	// Corrects says that the cluster is unhealthy, and that the change may fix a component or an extension that does not run.
 	Corrects bool `json:"corrects,omitempty"`
 }
 

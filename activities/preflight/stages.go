@@ -41,7 +41,7 @@ func (c *findings) corrections(ctx context.Context) {
 		wanted, err := k.judgeLast(ctx, c.in.Last.Spec)
 		c.out.Corrects = err == nil && len(wanted.settings) < len(had.settings)
 	} else {
-		c.out.Corrects = c.mayFixLeader(ctx)
+		c.out.Corrects = c.mayFixLeader(ctx) || mayFixExtension(ctx, c)
 	}
 }
 

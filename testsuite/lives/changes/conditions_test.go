@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
@@ -113,5 +114,28 @@ func TestMachineThatTheCloudCallsFailed(t *testing.T) {
 		}
 		advice.Follow(l.T, person, plane+": "+failed, remedy.RebootMachine())
 		l.Await("the cluster is healthy", func() bool { return l.Unhealthy() == "" })
+	})
+}
+
+// The cluster has never been without the extension, so its removal is no revert.
+func TestExtensionThatHoldsTheBootCanBeRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := lives.NewLife(t, nil)
+		withAgent := func(f lives.File) string {
+			return strings.Replace(f.String(), "contract: v1.13", "contract: v1.13, extensions: [siderolabs/qemu-guest-agent]", 1)
+		}
+		l.File = lives.File{Planes: 3, Max: 3}
+		l.World.Set(world.AgentWaits, true)
+		l.Exits(0, "", withAgent(l.File), "apply", "-f", "-", "--yes")
+		time.Sleep(20 * time.Minute)
+		l.Says("remove it from the spec's extensions", "status", lives.Demo)
+
+		unrelated := l.File
+		unrelated.Env++
+		l.Exits(4, "is not ready: stage booting", withAgent(unrelated), "apply", "-f", "-", "--yes")
+
+		l.Ichor("apply", "-f", "-", "--yes")
+		time.Sleep(5 * time.Minute)
+		wantOnly(l, "")
 	})
 }

@@ -19,6 +19,11 @@ const AgentWaits Fault = "the guest agent has no channel"
 
 const guestAgent = "ext-qemu-guest-agent"
 
+// awaitsAgent reports whether AgentWaits holds for a machine. It does not after an upgrade that has removed its extensions.
+func (w *World) awaitsAgent(m *machine) bool {
+	return w.faults[AgentWaits] && (m.system.schematic != plainSchematic || m.other.schematic == "" || m.other.schematic == plainSchematic)
+}
+
 // Health implements activities.Machines.
 func (a machineAPI) Health(ctx context.Context, bundle secrets.Value, address string) (live.NodeHealth, error) {
 	return readNode(ctx, a, bundle, address, func(m *machine) live.NodeHealth {
@@ -28,7 +33,7 @@ func (a machineAPI) Health(ctx context.Context, bundle secrets.Value, address st
 			h.Down = []live.DownService{{ID: "kubelet", Why: "Waiting for service \"cri\" to be \"up\"", For: h.Uptime}}
 		case m.controlPlane() && m.etcd == nil && !m.left:
 			h.Down = []live.DownService{{ID: "etcd", Why: "Running pre state", For: h.Uptime}}
-		case a.w.faults[AgentWaits]:
+		case a.w.awaitsAgent(m):
 			h.Down = []live.DownService{{ID: guestAgent, Why: "Waiting for file \"/dev/virtio-ports/org.qemu.guest_agent.0\" to exist", For: h.Uptime}}
 		default:
 			h.Stage = "running"

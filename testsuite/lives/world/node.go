@@ -148,7 +148,7 @@ func (w *World) restart(m *machine) {
 		w.judge(m)
 		w.activate(m, m.saved)
 		w.later(m, bootTimeout, func() {
-			if !m.certified || w.faults[AgentWaits] {
+			if !m.certified || w.awaitsAgent(m) {
 				w.restart(m)
 			}
 		})

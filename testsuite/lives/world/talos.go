@@ -126,7 +126,7 @@ func (a machineAPI) Facts(ctx context.Context, bundle secrets.Value, address str
 		switch down := m.exited(); {
 		case m.services == nil || m.controlPlane() && m.etcd == nil && !m.left:
 			f.Stage, f.Unmet = "booting", []string{"services: not all are running"}
-		case a.w.faults[AgentWaits]:
+		case a.w.awaitsAgent(m):
 			f.Stage, f.Unmet = "booting", []string{"services: " + guestAgent + " not running"}
 		case m.controlPlane() && !m.serves():
 			f.Unmet = []string{"services: etcd is not healthy"}
