@@ -27,7 +27,7 @@ func readAll(n int, read func(i int)) {
 	wg.Wait()
 }
 
-// Following returns, by the names of clusters, the sources that own them and have a file for them. It reads each source once.
+// Following returns, by the names of clusters, the sources that own them, also if their file is gone. It reads each source once.
 func (s Sources) Following(ctx context.Context, records ...cluster.Record) map[string]gitops.Following {
 	owned := map[string]map[string]*cluster.Record{} // by source and cluster
 	var sources []string
