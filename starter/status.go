@@ -204,16 +204,7 @@ func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 	if !s.Created.IsZero() {
 		row("Created", "%s, record of %s", s.Created.Local().Format(time.DateTime), s.Updated.Local().Format(time.DateTime))
 	}
-	if l := s.Lifecycle; l != nil {
-		status := l.Status
-		if l.Running && l.State != report.Running {
-			status += " (" + string(l.State) + ")"
-		}
-		row("Last run", "%s, %s, since %s (run %s)", l.Type, status, l.Started.Local().Format(time.DateTime), l.RunID)
-	}
-	if s.Lifecycle != nil && s.Lifecycle.Origin != nil {
-		row("Spec", "%s", changecmd.OriginText(*s.Lifecycle.Origin))
-	}
+	printLastRun(row, s)
 	if s.Backup != nil {
 		row("Last backup", "%s", s.Backup)
 	}
@@ -229,6 +220,21 @@ func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 		}
 	}
 	return w.Flush()
+}
+
+func printLastRun(row func(title, format string, args ...any), s clusterview.ClusterStatus) {
+	l := s.Lifecycle
+	if l == nil {
+		return
+	}
+	status := l.Status
+	if l.Running && l.State != report.Running {
+		status += " (" + string(l.State) + ")"
+	}
+	row("Last run", "%s, %s, since %s (run %s)", l.Type, status, l.Started.Local().Format(time.DateTime), l.RunID)
+	if l.Origin != nil {
+		row("Spec", "%s", changecmd.OriginText(*l.Origin))
+	}
 }
 
 func printRoles(row func(title, format string, args ...any), s clusterview.ClusterStatus) {

@@ -81,27 +81,8 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 				}
 			}
 		}
-		if n.Problem == "" {
-			if err := r.Follow(ctx, a.Machines, t); err != nil && !fault.Is(err, fault.Unavailable) { // it counts with its recorded link then
-				return err
-			}
-		}
-		versions := in.Wanted
-		if in.Stage != nil { // as ApplyMachineConfig renders it
-			versions = upgradeplan.KeepNewer(versions, r.Rec.Pinned.KubernetesVersion, n.Components())
-		}
-		config, _, err := r.Config(ctx, t.Role, t.Group, t.Node.Name, versions)
-		if err != nil {
+		if err := a.compareConfig(ctx, r, in, t, &n); err != nil {
 			return err
-		}
-		if n.WantSHA256, err = a.Configs.Digest(config); err != nil {
-			return err
-		}
-		if n.Problem == "" && n.ConfigSHA256 != n.WantSHA256 {
-			// Without an answer the node only has another config, which is no reason for a new machine.
-			fit, _ := r.Fit(ctx, a.Machines, t.Node.Address, n.ConfigSHA256, config)
-			n.WantSHA256, n.Lacks, n.NeedsReboot = fit.SHA256, fit.Lacks, r.NeedsReboot(fit)
-			n.KeepsAPI = t.Role == cluster.RoleControlPlane && r.KeepsAPI(fit, n.Talos)
 		}
 		if n.ConfigSHA256 == n.WantSHA256 { // a node that has another one staged would lose it at its next boot
 			n.ConfigSHA256 = cmp.Or(f.NextConfigSHA256, n.ConfigSHA256)
@@ -113,6 +94,33 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		return ObserveNodesResult{}, err
 	}
 	return out, nil
+}
+
+// compareConfig notes in a node which config it should have, and what it takes to get that.
+func (a *Talos) compareConfig(ctx context.Context, r *activities.Renderer, in ObserveNodesInput, t wire.UpgradeTarget, n *upgradeplan.UpgradeNode) error {
+	if n.Problem == "" {
+		if err := r.Follow(ctx, a.Machines, t); err != nil && !fault.Is(err, fault.Unavailable) { // it counts with its recorded link then
+			return err
+		}
+	}
+	versions := in.Wanted
+	if in.Stage != nil { // as ApplyMachineConfig renders it
+		versions = upgradeplan.KeepNewer(versions, r.Rec.Pinned.KubernetesVersion, n.Components())
+	}
+	config, _, err := r.Config(ctx, t.Role, t.Group, t.Node.Name, versions)
+	if err != nil {
+		return err
+	}
+	if n.WantSHA256, err = a.Configs.Digest(config); err != nil {
+		return err
+	}
+	if n.Problem == "" && n.ConfigSHA256 != n.WantSHA256 {
+		// Without an answer the node only has another config, which is no reason for a new machine.
+		fit, _ := r.Fit(ctx, a.Machines, t.Node.Address, n.ConfigSHA256, config)
+		n.WantSHA256, n.Lacks, n.NeedsReboot = fit.SHA256, fit.Lacks, r.NeedsReboot(fit)
+		n.KeepsAPI = t.Role == cluster.RoleControlPlane && r.KeepsAPI(fit, n.Talos)
+	}
+	return nil
 }
 
 // withCountedSchematic returns a node with the schematic by which it is compared. It is up to date with its group's own image, or with
