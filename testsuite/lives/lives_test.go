@@ -20,8 +20,8 @@ import (
 var fixedSeeds = []uint64{3, 4, 5, 6, 7, 8, 9, 11, 42}
 
 // poolSeeds run on a pool with them. They have a replacement that outlasts a revert, and a dirty machine that returns.
-// Seed 47 has no spare, and a machine that gets a new mainboard and later dies. Seeds 1 and 61 have racks.
-var poolSeeds = []uint64{1, 47, 61, 183}
+// Seed 47 has no spare, and a machine that gets a new mainboard and later dies. Seeds 1, 31 and 61 have racks.
+var poolSeeds = []uint64{1, 31, 47, 61, 183}
 
 // wavesEvery makes the lives whose seeds it divides those with waves, unless they are on a pool. A draw would change all other lives.
 const wavesEvery = 5
