@@ -81,6 +81,8 @@ type ResolveUpgradeResult struct {
 	Fix upgradeplan.FixKind `json:"back,omitempty"`
 	// Upgrading says that the record has a stage of Talos or Kubernetes that has not finished.
 	Upgrading bool `json:"upgrading,omitempty"`
+	// Untouched are the node groups for whose nodes an unfinished change has nothing.
+	Untouched []string `json:"untouched,omitempty"`
 	// Addons names those of Spec, which the change must leave no worse than they are.
 	Addons []string `json:"addons,omitempty"`
 	// Merged says that the strategy of the input is complete after all. Only histories of 0.8.0 have it.
@@ -146,7 +148,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed, PatchesMachines: patchesMachines,
 		Upgrading: activities.IsUpgrading(rec),
 		Account:   account, Capabilities: p.Capabilities(), Timing: v.Timing, Fix: activities.FixKindOf(rec, spec), Trials: patches.trials,
-		InPlace: inPlace,
+		InPlace: inPlace, Untouched: activities.UntouchedGroups(rec),
 	}
 	for _, a := range spec.Addons {
 		out.Addons = append(out.Addons, a.Name)

@@ -53,7 +53,7 @@ func (p *planner) demand(versions bool) upgradeplan.Demand {
 	was, want := p.Cluster.Resolved.Record, p.Cluster.Resolved.Spec
 	d := upgradeplan.Demand{
 		Versions: versions, Groups: plan.ReconfiguredGroups(was.Spec, want), Pool: !activities.SamePool(was.Spec, want),
-		Unfinished: activities.IsUnfinished(was), Untouched: activities.UntouchedGroups(was), InPlace: len(reinstalledGroups(p.Cluster)) > 0,
+		Unfinished: activities.IsUnfinished(was), Untouched: p.Cluster.Resolved.Untouched, InPlace: len(reinstalledGroups(p.Cluster)) > 0,
 		Leaving: surplusPlanes(p.members),
 	}
 	d.Planes = len(d.Leaving) == 0 && p.members.changesControlPlanes() || p.State.KineRecorded || len(p.State.Reconnected) > 0
