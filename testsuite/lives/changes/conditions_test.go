@@ -1,9 +1,7 @@
 package changes
 
 import (
-	"encoding/json"
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,37 +12,15 @@ import (
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/testsuite/symptom"
 )
 
 // wantOnly requires that one reason, or none, is all that is wrong or unknown in the JSON of status: for the cluster, a group and a node.
-func wantOnly(l *lives.Life, reason health.Reason) (since time.Time) {
+func wantOnly(l *lives.Life, reason health.Reason) health.Condition {
 	l.T.Helper()
-	type subject struct{ Conditions health.Conditions }
-	var s struct {
-		subject
-		Groups, Nodes []subject
-	}
-	out := l.Run("status", lives.Demo, "-o", "json").Out
-	l.Must(json.Unmarshal([]byte(out), &s))
-	for _, level := range [][]subject{{s.subject}, s.Groups, s.Nodes} {
-		found := reason == ""
-		for _, of := range level {
-			found = found || slices.ContainsFunc(of.Conditions, func(c health.Condition) bool { return c.Reason == reason && c.Remedy != "" })
-			other := func(c health.Condition) bool { return c.Status != health.True && c.Reason != reason }
-			if len(of.Conditions) == 0 || slices.ContainsFunc(of.Conditions, other) {
-				l.T.Fatalf("want only %q, not %+v", reason, of.Conditions)
-			}
-		}
-		if !found {
-			l.T.Fatalf("want %s, with a remedy:\n%s", reason, out)
-		}
-	}
-	for _, c := range s.Conditions {
-		if c.Reason == reason {
-			since = c.Since
-		}
-	}
-	return since
+	found, err := symptom.Only(l.Run("status", lives.Demo, "-o", "json").Out, reason)
+	l.Must(err)
+	return found
 }
 
 func TestConditionsOnACloud(t *testing.T) {
@@ -56,9 +32,10 @@ func TestConditionsOnACloud(t *testing.T) {
 		l.World.Crash(l.Names(lives.Workers)[0])
 		time.Sleep(20 * time.Minute)
 		l.Says("Talos has not ended its boot; its service ext-qemu-guest-agent", "status", lives.Demo)
-		since := wantOnly(l, health.BootIncomplete)
-		if time.Sleep(55 * time.Minute); since.IsZero() || !wantOnly(l, health.BootIncomplete).Equal(since) {
-			l.T.Fatalf("the condition of %s has got another time", since)
+		first := wantOnly(l, health.BootIncomplete)
+		l.Must(symptom.AgentWaits.Check(first, first.Node))
+		if time.Sleep(55 * time.Minute); !wantOnly(l, health.BootIncomplete).Since.Equal(first.Since) {
+			l.T.Fatalf("the condition of %s has got another time", first.Since)
 		}
 		l.World.Heal()
 		time.Sleep(5 * time.Minute)

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/lives"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/testsuite/symptom"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -297,6 +298,9 @@ func TestPoolReportsAVolumeThatDoesNotOpen(t *testing.T) {
 		p.Does("status "+lives.Demo, problem)
 		p.World.PowerBox("node2", true)
 		time.Sleep(5 * time.Minute)
+		found, err := symptom.Only(p.Run("status", lives.Demo, "-o", "json").Out, symptom.VolumeClosed.Reason)
+		p.Must(err)
+		p.Must(symptom.VolumeClosed.Check(found, "node2"))
 		advice.Follow(p.T, person, problem, remedy.EraseFailedVolume(address))
 		wantVolume(p, "node2", lives.DataVolume, world.VolumeState{Mounted: true, Encrypted: true})
 		wantHealthy(p, lives.Workers, "node2")
