@@ -64,7 +64,7 @@ func (m *members) progress(s api.GroupStatus, what string, begun time.Time) api.
 	}
 	m.rows = rows
 	detail := groupview.CountMembers(s).Describe(s.Target)
-	for _, text := range groupview.GroupConditions(api.GroupStatus{Ending: s.Ending, Paused: s.Paused, Backoff: s.Backoff}, time.Now()) {
+	for _, text := range groupview.Obstacles(api.GroupStatus{Ending: s.Ending, Paused: s.Paused, Backoff: s.Backoff}, time.Now()) {
 		detail += "; " + text
 	}
 	return api.Progress{

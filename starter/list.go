@@ -35,9 +35,9 @@ version whose support has ended, and says why. Kubernetes counts from 60 days be
 end. It exits with 1 if it lists any. What is unknown is printed, and does not affect the
 exit code.
 
-JSON: name, uid, phase, updated, health, state, problem, troubles, unknown, labels, changing, talos,
-kubernetes, talosSupport and kubernetesSupport (supported, ending, ended or unknown),
-kubernetesSupportEnds, behind (reason, what) and behindUnknown.`,
+JSON: name, uid, phase, updated, health, state, problem, troubles, notes, conditions, unknown,
+labels, changing, talos, kubernetes, talosSupport and kubernetesSupport (supported, ending,
+ended or unknown), kubernetesSupportEnds, behind (reason, what) and behindUnknown.`,
 		Example: `  ichor list -l env=prod
   ichor list -l 'env in (test,staging),!frozen' --behind`,
 		Args: cobra.NoArgs,

@@ -100,7 +100,7 @@ func printStatusNotes(out io.Writer, s clusterview.ClusterStatus) {
 		fmt.Fprintln(out)
 		show.PrintStaying(out, s.KeptVolumes)
 	}
-	show.PrintDatabaseWarnings(out, clusterview.ControlPlanesIn(s.Groups))
+	show.PrintNotes(out, s.Notes)
 	if len(s.Survivors) > 0 {
 		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(repairplan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
 	}
@@ -126,16 +126,12 @@ func printStatus(out io.Writer, s clusterview.ClusterStatus, now time.Time) erro
 		if g.Max > 0 {
 			text += fmt.Sprintf(" (min %d, max %d)", g.Min, g.Max)
 		}
-		text += clusterview.ReadAgo(g, now)
-		if n := len(g.Unknown); n > 0 {
-			text += fmt.Sprintf("; %s with its tags that it did not create", phrase.Count(n, "machine"))
-		}
-		fmt.Fprintf(out, "\n%s", phrase.Printable(text))
+		fmt.Fprintf(out, "\n%s", phrase.Printable(text+clusterview.ReadAgo(g, now)))
 	}
 	if len(s.Groups) > 0 {
 		fmt.Fprintln(out)
 	}
-	show.PrintReplica(out, clusterview.ControlPlanesIn(s.Groups), now)
+	show.PrintReplica(out, groupview.ControlPlanesIn(s.Groups), now)
 	show.PrintNodes(out, api.Progress{Nodes: s.Nodes}, now)
 	if s.Upgrade != nil {
 		if err := show.PrintUpgrade(out, *s.Upgrade, now); err != nil {

@@ -48,7 +48,7 @@ func PrintGroups(out io.Writer, views []groupview.GroupView, now time.Time) erro
 	if len(lost) > 0 {
 		silent = append(silent, clusterview.WithoutWorkflows(lost))
 	}
-	urgent := func(v groupview.GroupView) int { return min(len(groupview.GroupProblems(v.GroupStatus, now)), 1) }
+	urgent := func(v groupview.GroupView) int { return min(len(v.Problems), 1) }
 	views = slices.DeleteFunc(slices.Clone(views), func(v groupview.GroupView) bool { return v.Lost })
 	slices.SortStableFunc(views, func(a, b groupview.GroupView) int { return cmp.Compare(urgent(b), urgent(a)) })
 	for _, v := range views {
@@ -63,7 +63,7 @@ func PrintGroups(out io.Writer, views []groupview.GroupView, now time.Time) erro
 		fmt.Fprintf(w, "%s\t?\t?\t?\t?\t?\t?\t\tits workflow does not run\n", name)
 	}
 	for _, v := range views {
-		state := groupview.GroupConditions(v.GroupStatus, now)
+		state := groupview.Summary(v.GroupStatus, now)
 		if v.Stale != "" {
 			state = append([]string{"not current"}, state...)
 		}
@@ -81,7 +81,7 @@ const requestsShown = 10
 
 // PrintGroup prints a node group with its machines.
 func PrintGroup(out io.Writer, v groupview.GroupView, now time.Time) error {
-	troubles := groupview.GroupProblems(v.GroupStatus, now)
+	troubles := slices.Clone(v.Problems)
 	for _, w := range v.Waits {
 		troubles = append(troubles, report.Problem{What: fmt.Sprintf("waiting since %s: %s", w.Since.Local().Format(time.TimeOnly), w), Do: w.Remedy})
 	}
@@ -101,13 +101,11 @@ func PrintGroup(out io.Writer, v groupview.GroupView, now time.Time) error {
 	if v.Stale != "" {
 		row("Not current", "this is the last saved state of the group; later requests are not shown")
 	}
-	for _, u := range v.Unknown {
-		row("Unknown machine", "%s has the group's tags, but the group did not create it; Ichor does not change it", u)
-	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
 	PrintNodes(out, api.Progress{Nodes: groupview.MemberRows(groupview.AsKnown(v.GroupStatus, now))}, now)
+	PrintNotes(out, v.Notes)
 	PrintRefused(out, "", v.Refused)
 	if len(v.Requests) == 0 {
 		return nil

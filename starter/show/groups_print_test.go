@@ -41,6 +41,9 @@ func groupSamples() []groupview.GroupView {
 		out = append(out, groupview.GroupView{Name: s.Cluster.Name + "/" + s.Group, GroupStatus: s, Counts: groupview.CountMembers(s)})
 	}
 	out[2].Stale = "the group does not answer: no worker runs on task queue ichor"
+	for i := range out {
+		out[i].Conclude(opstest.At(100))
+	}
 	return out
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
 
 // PrintClusters prints the table of ichor list. Scripts rely on its first four columns, and on PROBLEM being the last.
@@ -29,7 +31,11 @@ func PrintClusters(out io.Writer, items []clusterview.ListedCluster) error {
 		} {
 			fmt.Fprintf(w, "%s\t", phrase.Printable(cmp.Or(cell, "-")))
 		}
-		fmt.Fprintln(w, phrase.Printable(i.Problem))
+		texts := phrase.NonEmpty(i.Problem)
+		for n := 0; i.State == report.Degraded && n < len(i.Notes); n++ {
+			texts = append(texts, i.Notes[n].String())
+		}
+		fmt.Fprintln(w, phrase.Printable(strings.Join(texts, " | ")))
 	}
 	return w.Flush()
 }

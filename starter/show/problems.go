@@ -20,3 +20,10 @@ func PrintProblems(out io.Writer, all []report.Problem) {
 		fmt.Fprintln(out)
 	}
 }
+
+// PrintNotes prints what is wrong, and stops nothing.
+func PrintNotes(out io.Writer, all []report.Problem) {
+	for _, p := range all {
+		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(p.String()))
+	}
+}

@@ -8,16 +8,8 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
-	"github.com/ichor-project/ichor/internal/service/ops/groupview"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// PrintDatabaseWarnings prints what the control planes report of their database, short of an outage.
-func PrintDatabaseWarnings(out io.Writer, planes api.GroupStatus) {
-	for _, p := range groupview.DatabaseWarnings(planes) {
-		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(p.String()))
-	}
-}
 
 // PrintReplica prints the lag of a replica, as of the last read of the control plane.
 func PrintReplica(out io.Writer, planes api.GroupStatus, now time.Time) {

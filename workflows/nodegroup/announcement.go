@@ -23,11 +23,11 @@ type announcement struct {
 // publish publishes the notices of the group if there are others than before. The loop does not wait for that. A run that ends
 // meanwhile leaves it to the next one.
 func (a *announcement) publish(ctx workflow.Context) {
-	if a.noteConditions(workflow.Now(ctx)); a.publishing {
+	if a.publishing {
 		return
 	}
 	var now []cluster.Notice
-	if hasProblem(a.group) { // the status of a large group is not made for nothing
+	if hasProblem(a.group) || !a.state.Conditions.AllTrue() { // the status of a large group is not made for nothing
 		now = api.GroupNotices(a.status(), a.state.Notices, workflow.Now(ctx))
 	}
 	var ids []string
@@ -63,7 +63,8 @@ func (a *announcement) publish(ctx workflow.Context) {
 // noteConditions records when the conditions of the group change. The status of a large group is not made while nothing can be wrong.
 func (a *announcement) noteConditions(now time.Time) {
 	s := &a.state
-	if a.in.Role == cluster.RoleWorker && len(s.Conditions) > 0 && s.Conditions.AllTrue() && !hasProblem(a.group) && len(s.Unknown)+len(s.Unread) == 0 {
+	if a.in.Role == cluster.RoleWorker && len(s.Conditions) > 0 && s.Conditions.AllTrue() && !hasProblem(a.group) && len(s.Unknown) == 0 &&
+		s.Observations.Same(health.Observations{Opened: s.Opened}) {
 		return
 	}
 	s.Conditions = health.OfGroup(a.status().Observed(s.Notices, now)).ByType().Following(s.Conditions, now)
@@ -94,7 +95,7 @@ func (a *announcement) update(notices []cluster.Notice) plan.NoticesUpdate {
 	return plan.NoticesUpdate{Cluster: a.in.Cluster.Name, Subject: "group " + a.in.Group, Notices: notices, Receivers: a.state.Receivers}
 }
 
-// hasProblem reports whether there may be a notice.
+// hasProblem reports whether a group has something to watch closely. A condition that it lacks still gets its alert.
 func hasProblem(g *group) bool {
 	return g.Blocked != "" || g.state.Backoff != nil || !g.state.Silent.IsZero() || len(g.state.Etcd)+len(g.state.Leaderless)+len(g.state.Faults) > 0 ||
 		len(g.waits.Causes())+len(g.state.Notices) > 0 || hasDatabaseProblem(g) || g.state.LockedOut ||

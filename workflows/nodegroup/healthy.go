@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // healthyStatus returns api.HealthyGroup.Status, and whether the group is healthy. That is so if its status has nothing but fields which
@@ -25,9 +26,6 @@ func healthyStatus(s api.GroupStatus) (api.GroupStatus, bool) {
 		return out, false
 	}
 	if s.Role == cluster.RoleControlPlane {
-		if len(health.OfGroup(s.Observed(nil, time.Time{})).Failing(health.ZonesBalanced)) > 0 {
-			return out, false
-		}
 		for _, m := range s.Members {
 			out.Members = append(out.Members, api.GroupMember{MemberStatus: api.MemberStatus{ID: m.ID, Name: m.Name, Phase: m.Phase}})
 		}
@@ -44,12 +42,19 @@ func healthyStatus(s api.GroupStatus) (api.GroupStatus, bool) {
 	return out, api.Equal(s, harmless)
 }
 
+// healthyNow is healthyStatus for a group all of whose conditions are True. Readers of the memo would miss any other.
+func healthyNow(ctx workflow.Context, g *group) (api.GroupStatus, bool) {
+	s := g.status()
+	out, ok := healthyStatus(s)
+	return out, ok && (!runbook.Since(ctx, runbook.Release3) || health.OfGroup(s.Observed(nil, time.Time{})).AllTrue())
+}
+
 // ifEmpty returns a list that equals this one only if this one is empty.
 func ifEmpty[T any](list []T) []T { return list[:0] }
 
 // publishHealthy writes api.MemoHealthy before a rest, if the group is healthy.
 func publishHealthy(ctx workflow.Context, g *group) {
-	if s, ok := healthyStatus(g.status()); ok && !api.Equal(g.healthy, &s) {
+	if s, ok := healthyNow(ctx, g); ok && !api.Equal(g.healthy, &s) {
 		g.healthy = &s
 		_ = workflow.UpsertMemo(ctx, map[string]any{api.MemoHealthy: api.HealthyGroup{RunID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Status: s}})
 	}
@@ -61,7 +66,7 @@ func withdrawHealthy(ctx workflow.Context, g *group) {
 	if g.healthy == nil {
 		return
 	}
-	if s, ok := healthyStatus(g.status()); !ok || !api.Equal(*g.healthy, s) {
+	if s, ok := healthyNow(ctx, g); !ok || !api.Equal(*g.healthy, s) {
 		g.healthy = nil
 		_ = workflow.UpsertMemo(ctx, map[string]any{api.MemoHealthy: nil})
 	}

@@ -46,6 +46,7 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 		r.memo.publishMemo(ctx)
 		r.memo.publishPhase(ctx)
 		withdrawHealthy(ctx, r.group)
+		r.announcement.noteConditions(workflow.Now(ctx))
 		r.reporter.report(ctx)
 		r.announcement.publish(ctx)
 		if r.needsNewRun(ctx) && r.isIdle() {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -139,6 +140,11 @@ func GroupPage(ref cluster.Ref, title string, s api.GroupState, blocked string, 
 		first := degraded[0]
 		b.WriteString(fmt.Sprintf("**%d not ready:** %s — if it does not come back: `%s`\n\n", len(degraded), Cell(first.Name+": "+first.Note),
 			remedy.Replace(ref.Name, first.Name)))
+	}
+	for _, c := range s.Conditions {
+		if c.Status == health.False && c.Type != health.NodeReady && c.Type != health.MachinesAvailable { // the lines above have those
+			b.WriteString(fmt.Sprintf("**%s:** %s\n\n", c.Reason, Cell(c.Message)))
+		}
 	}
 	b.WriteString(membersTable(nodes))
 	otherwise := machinesLine(nodes)

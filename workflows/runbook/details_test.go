@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -57,6 +58,10 @@ func TestPageOfAGroupBeginsWithWhatIsWrong(t *testing.T) {
 		{Name: "demo-w-4", Phase: api.MemberFailed, Note: "the account is full"},
 	}
 	s := api.GroupState{Target: 4, Paused: &api.PauseStatus{Since: at, By: "ada@laptop", Reason: "a|b"}, Backoff: &api.BackoffStatus{Until: at.Add(time.Hour)}}
+	s.Conditions = health.Conditions{
+		{Type: health.NodeReady, Status: health.False, Reason: health.NotReady},
+		{Type: health.VolumesReady, Status: health.False, Reason: health.VolumeFailed, Message: "demo-w-1: its volume is not usable"},
+	}
 	w := Waits{page: Page{}.next(GroupPage(cluster.Ref{Name: "demo"}, "Group w of cluster demo", s, "token refused", nodes), at.Add(time.Minute))}
 	above, _, _ := strings.Cut(w.markdown(), "| Node")
 	want := `**Blocked since 2026-01-02 03:05:05 UTC:** token refused
@@ -70,6 +75,8 @@ func TestPageOfAGroupBeginsWithWhatIsWrong(t *testing.T) {
 **2 failed:** demo-w-3: the account is full
 
 **1 not ready:** demo-w-2: the machine was stopped — if it does not come back: ` + "`ichor replace demo demo-w-2`" + `
+
+**VolumeFailed:** demo-w-1: its volume is not usable
 
 `
 	if above != want {

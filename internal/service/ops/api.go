@@ -4,6 +4,7 @@ package ops
 
 import (
 	"context"
+	"sync"
 
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
@@ -39,10 +40,14 @@ type Caller struct {
 }
 
 // Service works directly with Temporal and the store. Any number of goroutines and callers may share one.
-type Service struct{ queue *runs.TaskQueue }
+type Service struct {
+	queue *runs.TaskQueue
+	// operations has the last list of each cluster's operations.
+	operations sync.Map
+}
 
 // New returns the service of an installation.
-func New(in runs.Installation) *Service { return &Service{&runs.TaskQueue{Installation: in}} }
+func New(in runs.Installation) *Service { return &Service{queue: &runs.TaskQueue{Installation: in}} }
 
 // As returns the API for one caller. It checks no permission.
 func (s *Service) As(caller Caller) API {

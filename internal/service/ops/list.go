@@ -25,7 +25,7 @@ type ListQuery struct {
 	Behind bool `json:"behind,omitempty"`
 	// Within leaves out all other clusters, also from warnings; nil leaves out none.
 	Within *Scope `json:"within,omitempty"`
-	// Overview adds one to each row, and finds all the problems that Status does.
+	// Overview adds one to each row.
 	Overview bool `json:"overview,omitempty"`
 }
 
@@ -50,11 +50,11 @@ type ClusterList struct {
 	report.Warned
 }
 
-// List filters by what the store has, and asks Temporal only about the clusters that are left.
 func (a reader) Status(ctx context.Context, r ClusterQuery) (clusterview.ClusterStatus, error) {
 	return clusterview.ReadStatus(ctx, a.queue, r.Cluster)
 }
 
+// List filters by what the store has, and asks Temporal only about the clusters that are left.
 func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err error) {
 	selector, err := ParseSelector(f.Selector)
 	if err != nil {
@@ -83,9 +83,6 @@ func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err err
 		return !recorded[name] && !f.Behind && selector.Empty() && f.Within.Has(name, nil)
 	}
 	items = clusterview.WithProblems(ctx, a.queue, st, items, unrecorded, f.Overview, &out.Warned)
-	if !f.Overview { // each row has them otherwise
-		clusterview.TellLoss(ctx, &out.Warned, st, items)
-	}
 	for _, i := range items {
 		tellKeptVolumes(&out.Warned, i.Name, i.KeptVolumes)
 	}

@@ -128,7 +128,13 @@ func (s *Service) Operations(ctx context.Context, name string) ([]clusterview.Op
 	if err != nil {
 		return nil, err
 	}
-	return clusterview.Operations(ctx, t, in.Payloads(), rec)
+	last, _ := s.operations.Load(name)
+	earlier, _ := last.([]clusterview.Operation)
+	all, err := clusterview.Operations(ctx, t, in.Payloads(), rec, earlier)
+	if err == nil {
+		s.operations.Store(name, all)
+	}
+	return all, err
 }
 
 // OperationSteps returns the steps and the result of one of Operations.

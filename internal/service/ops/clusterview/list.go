@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
@@ -28,6 +29,9 @@ type ListedCluster struct {
 	// Problem is why the record cannot be read, or the first few Problems on one line.
 	Problem  string           `json:"problem,omitempty"`
 	Problems []report.Problem `json:"troubles,omitempty"`
+	// Notes are those of `ichor status`, and Conditions those of its conditions that are not True.
+	Notes      []report.Problem  `json:"notes,omitempty"`
+	Conditions health.Conditions `json:"conditions,omitempty"`
 	// State, Changing, Health and Unknown are those of `ichor status`.
 	State    report.State      `json:"state,omitempty"`
 	Changing *VersionChange    `json:"changing,omitempty"`
@@ -85,31 +89,19 @@ func RowsOf(ctx context.Context, st *store.Store, records []store.Summary) []Lis
 	return items
 }
 
-// WithProblems adds the problems that `ichor status` finds through Temporal, and unrecorded names whose lock is held on another
-// task queue. With overview it finds all others, too, and sets each row's Overview. What is not known is a warning.
+// WithProblems adds all that `ichor status` concludes, and unrecorded names whose lock is held on another task queue. With overview it
+// sets each row's Overview. What is not known is a warning.
 func WithProblems(
 	ctx context.Context, q *runs.TaskQueue, st *store.Store, items []ListedCluster, unrecorded func(name string) bool, overview bool, w *report.Warned,
 ) []ListedCluster {
-	if overview {
-		defer func() { addBackups(ctx, q, st, items) }()
-	}
-	dialed, err := q.Installation.Temporal(ctx)
-	if err != nil {
-		if len(items) > 0 {
-			w.Fail("cannot check for problems: %v", err)
-		}
-		for at, i := range items {
-			if i.Problem == "" && i.Phase.Managed() {
-				s := i.recorded()
-				s.Unknown, s.unasked = append(s.Unknown, err.Error()), true
-				s.Conclude(time.Now())
-				items[at].take(s)
-			}
-		}
-		return items
-	}
+	dialed, away := q.Installation.Temporal(ctx)
 	t := &describedOnce{Client: dialed}
-	foreign := q.ForeignRuns(ctx, t, []string{"cluster/", "image/"})
+	var foreign []string
+	if away == nil {
+		foreign = q.ForeignRuns(ctx, t, []string{"cluster/", "image/"})
+	} else if len(items) > 0 {
+		w.Fail("cannot check for problems: %v", away)
+	}
 	for _, id := range foreign {
 		if name := runs.ClusterOfID(id); id == cluster.LifecycleID(name) && runs.ValidName(name) == nil && unrecorded(name) {
 			items = append(items, ListedCluster{Ref: cluster.Ref{Name: name}})
@@ -119,7 +111,7 @@ func WithProblems(
 	var wg sync.WaitGroup
 	for at := range items {
 		i := &items[at]
-		if i.Problem != "" || i.Phase == cluster.PhaseDeleted && !slices.Contains(foreign, cluster.LifecycleID(i.Name)) {
+		if i.Problem != "" || away != nil && !i.Phase.Managed() || i.Phase == cluster.PhaseDeleted && !slices.Contains(foreign, cluster.LifecycleID(i.Name)) {
 			continue
 		}
 		free <- struct{}{}
@@ -127,10 +119,10 @@ func WithProblems(
 			defer func() { <-free }()
 			s := i.recorded()
 			s.brief, s.cli = true, q.Installation.TemporalCLI()
-			if overview {
-				s.queryOverview(ctx, q, t, st, foreign)
+			if away == nil {
+				s.readAll(ctx, q, t, st, foreign)
 			} else {
-				s.query(ctx, q, t, st, foreign)
+				s.readStore(ctx, q, st, away)
 			}
 			s.Conclude(time.Now())
 			if i.take(s); overview {
@@ -140,7 +132,7 @@ func WithProblems(
 	}
 	wg.Wait()
 	for _, i := range items {
-		if len(i.Unknown) > 0 && i.Problem == "" {
+		if len(i.Unknown) > 0 && i.Problem == "" && away == nil {
 			w.Fail("the status of %s is incomplete: %s", i.Name, phrase.Printable(i.Unknown[0]))
 		}
 	}
@@ -159,6 +151,7 @@ func (i ListedCluster) recorded() ClusterStatus {
 // take copies all that Conclude has derived.
 func (i *ListedCluster) take(s ClusterStatus) {
 	i.setProblems(s.Problems)
+	i.Notes, i.Conditions = s.Notes, slices.DeleteFunc(slices.Clone(s.Conditions), func(c health.Condition) bool { return c.Status == health.True })
 	i.State, i.Health, i.Unknown, i.PhaseText, i.WaitsForPerson, i.Changing = s.State, s.Health, s.Unknown, s.PhaseText, s.WaitsForPerson, s.Changing
 }
 

@@ -3,6 +3,7 @@ package clusterview
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
@@ -27,10 +28,13 @@ type Operation struct {
 	FirstRunID string
 	// From and To are the versions before and after a completed change.
 	From, To plan.Versions
+	// final says that it has ended, and that its result was read.
+	final bool
 }
 
-// Operations lists those of a cluster that Temporal still has, the newest first. It needs no worker.
-func Operations(ctx context.Context, t client.Client, payloads converter.DataConverter, rec cluster.Record) (out []Operation, err error) {
+// Operations lists those of a cluster that Temporal still has, the newest first. It needs no worker, and reads no result again that
+// an earlier list has.
+func Operations(ctx context.Context, t client.Client, payloads converter.DataConverter, rec cluster.Record, earlier []Operation) (out []Operation, err error) {
 	name := rec.Ref.Name
 	r, err := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
 		Query: fmt.Sprintf("WorkflowId = '%s'", cluster.LifecycleID(name)), PageSize: OperationsListed,
@@ -40,6 +44,7 @@ func Operations(ctx context.Context, t client.Client, payloads converter.DataCon
 	}
 	for _, info := range r.GetExecutions() {
 		o := Operation{Lifecycle: runs.LifecycleOf(info), FirstRunID: info.GetExecution().GetRunId()}
+		known := slices.IndexFunc(earlier, func(e Operation) bool { return e.final && e.RunID == o.RunID })
 		switch continued := info.GetStatus() == enumspb.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW; {
 		case !o.Running && o.Ended.Before(rec.CreatedAt): // it was for an earlier cluster of that name
 			return out, nil
@@ -50,12 +55,16 @@ func Operations(ctx context.Context, t client.Client, payloads converter.DataCon
 			continue
 		case o.Running:
 			o.Ended = time.Time{}
+		case known >= 0:
+			o = earlier[known]
 		case o.Status == runs.RunCompleted && o.RunsAs() == api.TypeRollingUpgrade:
 			if r, err := resultOf(ctx, t, name, o.RunID); err == nil { // otherwise the row says less
-				o.Created, o.From, o.To = r.Created, r.From, r.To
+				o.Created, o.From, o.To, o.final = r.Created, r.From, r.To, true
 			}
-		case o.ReadEnd(ctx, t, name) != nil:
-			o.Failure = "its cause cannot be read from Temporal"
+		default:
+			if o.final = o.ReadEnd(ctx, t, name) == nil; !o.final {
+				o.Failure = "its cause cannot be read from Temporal"
+			}
 		}
 		o.Origin = originIn(info.GetMemo(), payloads)
 		out = append(out, o)

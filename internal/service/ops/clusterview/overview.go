@@ -2,16 +2,11 @@ package clusterview
 
 import (
 	"cmp"
-	"context"
 	"slices"
-	"sync"
 	"time"
 
-	"go.temporal.io/sdk/client"
-
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/service/ops/groupview"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -48,40 +43,6 @@ func (s ClusterStatus) overview() *Overview {
 	return o
 }
 
-// queryOverview finds all problems that ReadStatus does. The backups are read beside the rest, so that they take no more time.
-func (s *ClusterStatus) queryOverview(ctx context.Context, q *runs.TaskQueue, t client.Client, st *store.Store, foreign []string) {
-	backups := stateOf(s.Cluster.Name, s.record)
-	var reading sync.WaitGroup
-	reading.Go(func() {
-		backups.readBackups(ctx, q.Installation, st, backups.record)
-		backups.queryBackups(ctx, t, q.Installation.Payloads())
-	})
-	queryAll(ctx, q, t, st, foreign, s)
-	reading.Wait()
-	s.loss = backups.loss
-	s.Backup, s.BackupAttempts, s.Unknown = backups.Backup, backups.BackupAttempts, append(s.Unknown, backups.Unknown...)
-}
-
-// addBackups makes the overviews of the clusters about which Temporal was not asked.
-func addBackups(ctx context.Context, q *runs.TaskQueue, st *store.Store, items []ListedCluster) {
-	free := make(chan struct{}, groupview.QueriesAtOnce)
-	var wg sync.WaitGroup
-	for at := range items {
-		if items[at].Overview != nil {
-			continue
-		}
-		free <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-free }()
-			i := &items[at]
-			s := stateOf(i.Name, i.record)
-			s.readBackups(ctx, q.Installation, st, i.record)
-			i.Overview = s.overview()
-		})
-	}
-	wg.Wait()
-}
-
 // Steps are those of the latest run as `ichor watch` shows them; none if it has not answered.
 func (s ClusterStatus) Steps() []api.StepStatus {
 	if s.Progress == nil {
@@ -101,7 +62,17 @@ func (i ListedCluster) With(s ClusterStatus) ListedCluster {
 	return i
 }
 
-// Addon is an addon as the cluster's record has it. The record does not know whether its pods run.
+// Faults are the reasons of the row's conditions that are False.
+func (i ListedCluster) Faults() (out []string) {
+	for _, c := range i.Conditions {
+		if c.Status == health.False {
+			out = append(out, string(c.Reason))
+		}
+	}
+	return out
+}
+
+// Addon is an addon of the cluster's record.
 type Addon struct {
 	Name      string `json:"name"`
 	Chart     string `json:"chart,omitempty"`
@@ -109,14 +80,17 @@ type Addon struct {
 	// Pending says that its installation or upgrade has not finished, and Failure why the last attempt has failed.
 	Pending bool   `json:"pending,omitempty"`
 	Failure string `json:"failure,omitempty"`
+	// Conditions are those that are False.
+	Conditions health.Conditions `json:"conditions,omitempty"`
 }
 
-func addonsOf(rec cluster.Record) (out []Addon) {
+func addonsOf(rec cluster.Record, all health.Conditions) (out []Addon) {
 	for _, a := range rec.Spec.Addons {
 		one := Addon{Name: a.Name, Chart: cmp.Or(a.Chart.String(), a.Preset), Namespace: a.Namespace, Pending: rec.LacksAddon(a.Name)}
 		if one.Pending {
 			one.Failure = rec.AddonProblems[a.Name]
 		}
+		one.Conditions = slices.DeleteFunc(all.Failing(health.AddonHealthy), func(c health.Condition) bool { return c.Key != a.Name })
 		out = append(out, one)
 	}
 	return out

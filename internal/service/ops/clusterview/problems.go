@@ -8,10 +8,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
-	"github.com/ichor-project/ichor/internal/service/ops/groupview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -57,12 +55,12 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	}
 	out = slices.Concat(out, s.unmet, pausedWork(s.Doing), s.lostGroups(), repairOff(s), unfinished{s}.leftWork(), s.cutOff)
 	if !lockedOut {
-		out = slices.Concat(out, s.backupProblem(now), s.failedBackup())
+		out = slices.Concat(out, s.backupProblem(now), s.failedBackups(false))
 	}
 	if s.lacksControlPlanes() {
 		return out // no group can work
 	}
-	if out = append(out, s.problemsOfGroups(now)...); s.Phase != cluster.PhaseDeleting {
+	if out = append(out, s.ofGroups...); s.Phase != cluster.PhaseDeleting {
 		out = append(out, s.Owner.Problems()...)
 	}
 	return slices.Concat(out, s.typos, s.loss, openEndpoint(s.record), lacksIsolation(s), lacksRoles(s.record))
@@ -112,28 +110,6 @@ func openEndpoint(rec cluster.Record) []report.Problem {
 		return []report.Problem{{What: what, Do: do}}
 	}
 	return nil
-}
-
-// problemsOfGroups begins with what concerns all groups alike.
-func (s ClusterStatus) problemsOfGroups(now time.Time) []report.Problem {
-	planes := ControlPlanesIn(s.Groups)
-	out := groupview.DatabaseProblems(planes)
-	silent := planes.APISilent() && planes.InOutage() // it is told once
-	for _, g := range s.Groups {
-		if !g.Silent.IsZero() && !silent {
-			silent = true
-			out = append(out, groupview.NodesUnreadable(g))
-		}
-		if !g.Silent.IsZero() {
-			g.Silent, g.Store, g.Read, g.Leaderless = time.Time{}, "", time.Time{}, nil
-		}
-		if s.Lifecycle != nil && s.Lifecycle.Running {
-			// The operation may be replacing a member. An alarm may be why it waits.
-			g.Etcd = slices.DeleteFunc(slices.Clone(g.Etcd), func(p live.EtcdProblem) bool { return p.Alarm == "" })
-		}
-		out = append(out, groupview.OwnProblems(g, planes, s.record, now)...)
-	}
-	return out
 }
 
 // unblockAdvice lists the ways out of a blocked upgrade, the cheapest first.

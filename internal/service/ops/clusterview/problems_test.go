@@ -19,13 +19,22 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
+func concluded(s ClusterStatus) ClusterStatus {
+	s.Conclude(opstest.T0)
+	return s
+}
+
+func problemsOfGroup(s api.GroupStatus, now time.Time) []report.Problem {
+	return groupview.Cluster{}.Conclude([]api.GroupStatus{s}, now).Problems
+}
+
 func TestWhatCountsAsTrouble(t *testing.T) {
 	healthy := ClusterStatus{
 		Cluster: cluster.Ref{Name: "demo", UID: "u"}, Phase: cluster.PhaseReady, Groups: []api.GroupStatus{opstest.WorkerGroup("demo", "worker", 2)},
 		Lifecycle: &runs.Lifecycle{Type: api.TypeProvisionCluster, Status: "completed"},
 		Failure:   "an earlier creation failed", // the run after it did not
 	}
-	if got := healthy.problems(opstest.T0); len(got) > 0 {
+	if got := concluded(healthy).Problems; len(got) > 0 {
 		t.Errorf("troubles of a healthy cluster: %+v", got)
 	}
 	// A failed creation removes its resources or keeps them, as the spec says.
@@ -59,12 +68,12 @@ func TestWhatCountsAsTrouble(t *testing.T) {
 		Group: "cp", Node: "demo-cp-aaaa0", What: "demo-cp-aaaa0: the machine was deleted in the cloud", Do: "replace it: ichor replace demo demo-cp-aaaa0",
 		Actions: []report.Action{{Kind: report.ActionReplace, Group: "cp", Node: "demo-cp-aaaa0"}},
 	}}
-	if diff := cmp.Diff(want, groupview.GroupProblems(gone, opstest.T0)); diff != "" {
+	if diff := cmp.Diff(want, problemsOfGroup(gone, opstest.T0)); diff != "" {
 		t.Errorf("a control plane that was deleted in the cloud (-want +got):\n%s", diff)
 	}
 	kept := opstest.WorkerGroup("demo", "cp", 1)
 	kept.Members[0].Kept, kept.Members[0].Note, kept.Members[0].NotReady = true, "the machine was stopped", opstest.T0
-	if got := groupview.GroupProblems(kept, opstest.T0); len(got) > 0 {
+	if got := problemsOfGroup(kept, opstest.T0); len(got) > 0 {
 		t.Errorf("a machine that is kept until a restored cluster is ready: %+v", got)
 	}
 }
@@ -88,7 +97,7 @@ func TestAdviceForAGroupThatDoesNotGrow(t *testing.T) {
 		s := opstest.WorkerGroup("demo", "worker", 1)
 		s.Target, s.Members = 2, append(s.Members, opstest.Member("demo-worker-bbbbb", api.MemberFailed, tc.why))
 		tc.change(&s)
-		if got := groupview.GroupProblems(s, opstest.At(100)); len(got) != 1 || !strings.HasPrefix(string(got[0].Do), tc.want) {
+		if got := problemsOfGroup(s, opstest.At(100)); len(got) != 1+min(len(s.Store), 1) || !strings.HasPrefix(string(got[0].Do), tc.want) {
 			t.Errorf("%s: %q, want the advice %q", name, got, tc.want)
 		}
 	}

@@ -73,6 +73,8 @@ type ClusterStatus struct {
 	Conditions health.Conditions `json:"conditions,omitempty"`
 	// Problems are the problems with their remedies.
 	Problems []report.Problem `json:"troubles,omitempty"`
+	// Notes tell of what is wrong, and stops nothing.
+	Notes []report.Problem `json:"notes,omitempty"`
 	// Refused has the refused signals of workflows other than the last run and the groups.
 	Refused []Refusals `json:"refused,omitempty"`
 	// Workers is why no operation continues; empty while a worker runs.
@@ -109,6 +111,8 @@ type ClusterStatus struct {
 	unlisted int
 	// uncounted says that the cluster is recorded as ready, and that not all groups know their nodes.
 	uncounted bool
+	// ofGroups are the problems that the conditions of the groups have.
+	ofGroups []report.Problem
 	// cutOff are the problems of querySteps.
 	cutOff []report.Problem
 	// unmet is what the last run has left, if that was an apply.
@@ -136,18 +140,16 @@ func ReadStatus(ctx context.Context, q *runs.TaskQueue, name string) (ClusterSta
 	if s.Owner, err = sourceview.OwnerOf(ctx, st, rec); err != nil {
 		s.Unknown = append(s.Unknown, "its source: "+err.Error())
 	}
-	s.readBackups(ctx, q.Installation, st, rec)
 	t, err := q.Installation.Temporal(ctx)
 	if err != nil {
 		if missing != nil {
 			return s, missing
 		}
-		s.Unknown, s.unasked = append(s.Unknown, err.Error()), true
-		s.readTypos(ctx, q, st)
+		s.readStore(ctx, q, st, err)
 		s.Conclude(time.Now())
 		return s, nil
 	}
-	queryAll(ctx, q, t, st, q.ForeignRuns(ctx, t, runs.IDsOf(name)), &s)
+	s.readAll(ctx, q, t, st, q.ForeignRuns(ctx, t, runs.IDsOf(name)))
 	if s.Workers == "" {
 		s.addRefused(ctx, t)
 	}
@@ -159,7 +161,6 @@ func ReadStatus(ctx context.Context, q *runs.TaskQueue, name string) (ClusterSta
 			s.LastUpgrade = lastUpgrade(ctx, t, name, l.RunID)
 		}
 	}
-	s.queryBackups(ctx, t, q.Installation.Payloads())
 	s.Survivors = s.survivors()
 	s.Conclude(time.Now())
 	if missing != nil && (s.Lifecycle == nil || !s.Lifecycle.Running) && len(s.misplaced) == 0 {
@@ -178,7 +179,7 @@ func stateOf(name string, rec cluster.Record) ClusterStatus {
 		Contract: rec.Pinned.Contract, Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint,
 		SpecDigest: rec.SpecDigest, Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
 		Labels: rec.Labels, VersionsAhead: rec.VersionsAhead, AheadSince: rec.AheadSince, record: rec,
-		Holds: sourceview.HoldsOf(rec, time.Now()), Addons: addonsOf(rec),
+		Holds:      sourceview.HoldsOf(rec, time.Now()),
 		Unfinished: outdated.UnfinishedChange(rec), KeptVolumes: cluster.KeptResources(name, rec.KeptVolumes()),
 		Issuer: rec.Roles.Web.Issuer, Roles: rec.Roles.Pods,
 	}
@@ -202,31 +203,25 @@ func (s ClusterStatus) nodes(now time.Time) []api.MemberStatus {
 	return out
 }
 
-// addConditions sets those of the groups and of the nodes, what they leave unknown, and those of the cluster while it is meant to be ready.
+// addConditions sets those of the groups and of the nodes, those of the cluster while it is meant to be ready, and what they tell people.
 func addConditions(s *ClusterStatus, now time.Time) {
-	var each []health.Conditions
-	planes := ControlPlanesIn(s.Groups)
-	s.Groups = slices.Clone(s.Groups)
-	for i, g := range s.Groups {
-		s.Groups[i] = groupview.WithConditions(g, planes, s.record, "", now)
-		each = append(each, s.Groups[i].Conditions)
-		for _, what := range groupview.Unread(g, now) {
-			if !planes.LockedOut && !slices.Contains(s.Unknown, what) {
-				s.Unknown = append(s.Unknown, what)
-			}
+	if len(s.backupProblem(now)) == 0 { // this command may have seen a backup that the workers do not know yet
+		s.Groups = slices.Clone(s.Groups)
+		for i := range s.Groups {
+			s.Groups[i].Backups = nil
 		}
+	}
+	_, lockedOut := lockOut(*s)
+	c := groupview.Cluster{Record: s.record, Operating: s.Lifecycle != nil && s.Lifecycle.Running, LockedOut: len(lockedOut) > 0}.Conclude(s.Groups, now)
+	s.Groups, s.ofGroups, s.Notes, s.Unknown = c.Groups, c.Problems, c.Notes, append(s.Unknown, c.Unknown...)
+	s.Addons = addonsOf(s.record, c.All)
+	var each []health.Conditions
+	for _, g := range s.Groups {
+		each = append(each, g.Conditions)
 	}
 	if s.Phase == cluster.PhaseReady {
 		s.Conditions = health.OfCluster(each, !s.unasked && len(each) >= len(s.record.GroupWorkflows))
 	}
-}
-
-// ControlPlanesIn returns the group that knows the state of the database; zero if it has not answered.
-func ControlPlanesIn(groups []api.GroupStatus) api.GroupStatus {
-	if i := slices.IndexFunc(groups, func(g api.GroupStatus) bool { return g.Role == cluster.RoleControlPlane }); i >= 0 {
-		return groups[i]
-	}
-	return api.GroupStatus{}
 }
 
 func displayPhases(nodes []api.MemberStatus) []api.MemberStatus {

@@ -44,8 +44,9 @@ func (s *ClusterStatus) Conclude(now time.Time) {
 	default:
 		s.Health = report.StateOK
 	}
-	s.State, s.Changing = clusterState(s.Phase, s.Health, s.Problems), versionChange(*s)
-	if s.State == report.Healthy && slices.ContainsFunc(s.BackupAttempts, func(a BackupAttempt) bool { return a.Failure != "" && !a.stopped }) {
+	failed := s.failedBackups(true)
+	s.State, s.Changing, s.Notes = clusterState(s.Phase, s.Health, s.Problems), versionChange(*s), append(s.Notes, failed...)
+	if s.State == report.Healthy && len(failed)+len(s.Conditions.Notices()) > 0 {
 		s.State = report.Degraded
 	}
 	if l := s.Lifecycle; l != nil && l.Running {

@@ -75,10 +75,11 @@ func (s *ClusterStatus) addAttempt(ctx context.Context, t client.Client, payload
 	return succeeded
 }
 
-// failedBackup tells of one that a person has asked for, and may rely on. A schedule tries again, and backupProblem tells when that has not helped.
-func (s ClusterStatus) failedBackup() (out []report.Problem) {
+// failedBackups tells of the scheduled one, or of the one that a person has asked for and may rely on. A schedule tries again, and
+// backupProblem tells when that has not helped.
+func (s ClusterStatus) failedBackups(scheduled bool) (out []report.Problem) {
 	for _, a := range s.BackupAttempts {
-		if a.Failure != "" && !a.Scheduled && !a.stopped {
+		if a.Failure != "" && a.Scheduled == scheduled && !a.stopped {
 			out = append(out, report.Problem{
 				What: a.String(), Do: "fix the cause, then run: " + remedy.Backup(s.Cluster.Name), Actions: report.Actions(report.ActionBackup),
 			})

@@ -2,7 +2,6 @@ package clusterview
 
 import (
 	"slices"
-	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -11,9 +10,9 @@ import (
 )
 
 // lockOut returns the problem of a worker that the nodes refuse, and the status without what follows from that: the failure of the last
-// run, groups that cannot be started, and nodes that cannot be read.
+// run, and groups that cannot be started.
 func lockOut(s ClusterStatus) (ClusterStatus, []report.Problem) {
-	planes := ControlPlanesIn(s.Groups)
+	planes := groupview.ControlPlanesIn(s.Groups)
 	if isLockedOutWithoutGroups(s.record, s.lost) {
 		s.lost = nil
 	} else if !planes.LockedOut {
@@ -25,12 +24,6 @@ func lockOut(s ClusterStatus) (ClusterStatus, []report.Problem) {
 	}
 	if s.Lifecycle != nil && s.Lifecycle.Failed() {
 		s.Lifecycle, s.Failure = nil, ""
-	}
-	s.Groups = slices.Clone(s.Groups)
-	for i, g := range s.Groups {
-		if !g.Silent.IsZero() && g.Store == "" {
-			s.Groups[i].Silent, s.Groups[i].Read, s.Groups[i].Leaderless = time.Time{}, time.Time{}, nil
-		}
 	}
 	return s, []report.Problem{p}
 }

@@ -3,11 +3,9 @@ package clusterview
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
@@ -33,20 +31,6 @@ func LossProblems(ctx context.Context, st *store.Store, now time.Time) ([]report
 		})
 	}
 	return out, err
-}
-
-// TellLoss warns of the LossProblems once for a list, if that has a ready cluster.
-func TellLoss(ctx context.Context, w *report.Warned, st *store.Store, items []ListedCluster) {
-	if !slices.ContainsFunc(items, func(i ListedCluster) bool { return i.Phase == cluster.PhaseReady }) {
-		return
-	}
-	problems, err := LossProblems(ctx, st, time.Now())
-	for _, p := range problems {
-		w.Tell("%s", p)
-	}
-	if err != nil {
-		w.Fail("cannot check the store's mirror: %v", err)
-	}
 }
 
 func mirrorProblems(m store.MirrorStatus, now time.Time) []report.Problem {

@@ -19,12 +19,28 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// queryAll adds all that problems are found in, except the source and the backups. The status and the console's first page share it.
-func queryAll(ctx context.Context, q *runs.TaskQueue, t client.Client, st *store.Store, foreign []string, s *ClusterStatus) {
+// readAll adds all that problems are found in, except the source. The status, the list and the console's first page share it. The backups are
+// read beside the rest, so that they take no more time.
+func (s *ClusterStatus) readAll(ctx context.Context, q *runs.TaskQueue, t client.Client, st *store.Store, foreign []string) {
+	backups := stateOf(s.Cluster.Name, s.record)
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		backups.readBackups(ctx, q.Installation, st, backups.record)
+		backups.queryBackups(ctx, t, q.Installation.Payloads())
+	})
 	s.query(ctx, q, t, st, foreign)
 	queryInstallation(ctx, q, t, s)
 	s.queryUnmet(ctx, q, t)
 	s.QueryWork(ctx, t, q.Installation.Payloads())
+	s.readTypos(ctx, q, st)
+	reading.Wait()
+	s.Backup, s.BackupAttempts, s.loss, s.Unknown = backups.Backup, backups.BackupAttempts, backups.loss, append(s.Unknown, backups.Unknown...)
+}
+
+// readStore is readAll while Temporal is away.
+func (s *ClusterStatus) readStore(ctx context.Context, q *runs.TaskQueue, st *store.Store, away error) {
+	s.Unknown, s.unasked = append(s.Unknown, away.Error()), true
+	s.readBackups(ctx, q.Installation, st, s.record)
 	s.readTypos(ctx, q, st)
 }
 
@@ -84,7 +100,7 @@ func readRecordAfter(ctx context.Context, st *store.Store, l runs.Lifecycle, s *
 	}
 	if rec, _, err := st.Record(ctx, s.Cluster.Name); err == nil {
 		now := stateOf(s.Cluster.Name, rec)
-		now.Owner, now.Backup, now.Unknown, now.brief, now.cli = s.Owner, s.Backup, s.Unknown, s.brief, s.cli
+		now.Owner, now.Unknown, now.brief, now.cli = s.Owner, s.Unknown, s.brief, s.cli
 		*s = now
 	}
 }

@@ -80,12 +80,12 @@ func TestLeftWorkIsNamed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := settled()
 			tc.leave(&s)
-			got := s.problems(opstest.T0)
+			got := concluded(s).Problems
 			if tc.do == "" && len(got) > 0 || tc.do != "" && (len(got) != 1 || !strings.Contains(string(got[0].Do), tc.do)) {
 				t.Errorf("problems %q, want the remedy %q", got, tc.do)
 			}
 			s.unlocked = false
-			if got := s.problems(opstest.T0); len(got) > 0 {
+			if got := concluded(s).Problems; len(got) > 0 {
 				t.Errorf("while an operation runs, or without Temporal: %q", got)
 			}
 		})
@@ -104,7 +104,7 @@ func TestAllControlPlanesHaveFailed(t *testing.T) {
 	for i := range s.Groups[0].Members {
 		s.Groups[0].Members[i].Lost = true
 	}
-	if got := s.problems(opstest.T0); len(got) != 1 || got[0].What != api.NoControlPlane {
+	if got := concluded(s).Problems; len(got) != 1 || got[0].What != api.NoControlPlane {
 		t.Errorf("problems: %q", got)
 	}
 }

@@ -2,6 +2,7 @@ package groupview
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,14 +46,14 @@ func GroupDone(g runs.GroupName, s api.GroupStatus, now time.Time) (bool, error)
 	case doing > 0:
 		return false, nil
 	case s.Paused != nil && waiting > 0:
-		return stop(fault.Conflict, "%s; resume it with: %s", strings.Join(GroupConditions(api.GroupStatus{Paused: s.Paused}, now), ""),
+		return stop(fault.Conflict, "%s; resume it with: %s", strings.Join(Obstacles(api.GroupStatus{Paused: s.Paused}, now), ""),
 			remedy.ResumeGroup(g.Cluster, g.Group))
 	case s.Blocked != "":
 		return false, nil // it continues after ichor resume
 	case waiting > 0 && (s.Backoff == nil || !s.Backoff.Until.After(now)):
 		return false, nil
 	case len(failed) > 0 || len(sick) > 0 || waiting > 0:
-		return stop("", "%s", strings.Join(append(append(failed, sick...), GroupConditions(api.GroupStatus{Backoff: s.Backoff, Failure: s.Failure}, now)...),
+		return stop("", "%s", strings.Join(append(append(failed, sick...), Obstacles(api.GroupStatus{Backoff: s.Backoff, Failure: s.Failure}, now)...),
 			"; "))
 	}
 	return true, nil
@@ -129,8 +130,22 @@ func (c Counts) Describe(target int) string {
 	return text
 }
 
-// GroupConditions describe the problems of a group.
-func GroupConditions(s api.GroupStatus, now time.Time) []string {
+// Summary has all that is wrong with a concluded group, in a few words each.
+func Summary(s api.GroupStatus, now time.Time) []string {
+	out := Obstacles(s, now)
+	if !s.Silent.IsZero() {
+		out = append(out, NodesUnreadable(s).What)
+	}
+	for _, c := range s.Conditions {
+		if c.Status == health.False && !hasOwnProblem(c) && !slices.Contains(out, c.Message) {
+			out = append(out, c.Message)
+		}
+	}
+	return out
+}
+
+// Obstacles say what keeps a group from creating and deleting machines.
+func Obstacles(s api.GroupStatus, now time.Time) []string {
 	var out []string
 	if s.Ending {
 		out = append(out, "being deleted")
@@ -146,30 +161,19 @@ func GroupConditions(s api.GroupStatus, now time.Time) []string {
 	}
 	if why := staleReads(s, now); why != "" {
 		out = append(out, why)
-	} else if !s.Silent.IsZero() {
-		out = append(out, NodesUnreadable(s).What)
 	}
-	for _, c := range health.OfGroup(s.Observed(nil, now)).Failing(health.DatabaseHealthy) {
-		out = append(out, c.Message)
-	}
-	var failed, sick []string
+	var failed []string
 	for _, m := range s.Members {
-		switch {
-		case m.Phase == api.MemberFailed:
+		if m.Phase == api.MemberFailed {
 			failed = append(failed, failureText(m))
-		case m.Degraded():
-			sick = append(sick, m.Name+": "+m.Note)
 		}
 	}
 	if f := s.Failure; f != nil && len(failed) == 0 { // otherwise it is that of one of them
 		out = append(out, fmt.Sprintf("last failure (%s): %s", f.Kind, f.Message))
 	}
-	out = append(append(out, firstOf(failed)...), firstOf(sick)...)
+	out = append(out, firstOf(failed)...)
 	if b := s.Backoff; b != nil && b.Until.After(now) {
 		out = append(out, fmt.Sprintf("backs off until %s after failing %s", b.Until.Local().Format(time.DateTime), times(b.Failures)))
-	}
-	if n := len(s.Unknown); n > 0 {
-		out = append(out, fmt.Sprintf("%s with the group's tags that it did not create", phrase.Count(n, "machine")))
 	}
 	return out
 }

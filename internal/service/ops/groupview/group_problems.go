@@ -1,7 +1,6 @@
 package groupview
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -26,7 +25,9 @@ func NodesUnreadable(s api.GroupStatus) report.Problem {
 		}
 	}
 	do := "check its control planes: " + remedy.Group(s.Cluster.Name, cluster.ControlPlaneGroup)
-	if catalog.Of(s.Cloud).NoPowerControl && !slices.ContainsFunc(s.Faults, live.MachineFault.OfHardware) { // no cloud will report that they are gone
+	if s.Standalone {
+		do = "check the cluster's control planes, and the workers' network path to them"
+	} else if catalog.Of(s.Cloud).NoPowerControl && !slices.ContainsFunc(s.Faults, live.MachineFault.OfHardware) { // no cloud will report that they are gone
 		do += "; if their machines are dead or have lost their configs, correct the pool, and restore the cluster " +
 			"(with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name).WithFile(true)
 	}
@@ -88,69 +89,82 @@ func controlPlaneAction(s api.GroupStatus, m api.GroupMember) report.ActionKind 
 	return report.ActionReplace
 }
 
-// GroupProblems are the problems that a group knows of, each with a remedy.
-func GroupProblems(s api.GroupStatus, now time.Time) []report.Problem {
-	own := s
-	if s.APISilent() && s.InOutage() {
-		own.Silent, own.Read = time.Time{}, time.Time{}
+// recovery is health.Node.Recovery. planes knows the state of the database.
+func (c Cluster) recovery(s, planes api.GroupStatus, m api.GroupMember) remedy.Remedy {
+	if c.Record.Nodes[m.Name].Reused { // commands want another name then
+		m.Name = c.Record.UniqueName(s.Group, cluster.NodeAddress{Name: m.Name, MachineID: m.ID})
 	}
-	return append(DatabaseProblems(s), OwnProblems(own, s, cluster.Record{}, now)...)
+	switch {
+	case m.Lost || m.Phase == api.MemberFailed:
+		return controlPlaneAdvice(s, m)
+	case m.Degraded() || m.CloudNote != "":
+		return nodeAdvice(s, planes, m)
+	}
+	return ""
 }
 
-// OwnProblems are the reasons why a group does not have its size. planes knows the state of the database. rec may be zero.
-func OwnProblems(s, planes api.GroupStatus, rec cluster.Record, now time.Time) []report.Problem {
-	lacks, growth := s.LacksMachines(), api.GrowthAdvice(s)
-	var out []report.Problem
-	var others []api.GroupMember
+// nodesDown has a problem for each node that is not ready any more, and for each control plane that has failed: only a command takes that
+// out of etcd, and the group makes no other.
+func (c Cluster) nodesDown(s, planes api.GroupStatus) (out []report.Problem) {
 	for _, m := range s.Members {
-		switch {
-		case m.Degraded():
-			p := problemOf(s, health.OfNode(observeNode(s, planes, rec, m)).Failing(health.NodeReady)[0])
+		switch down := m.Conditions.Failing(health.NodeReady); {
+		case m.Phase == api.MemberFailed && s.Role == cluster.RoleControlPlane:
+			out = append(out, report.Problem{Group: s.Group, Node: m.Name, What: failureText(m), Do: c.recovery(s, planes, m), Actions: nodeActions(s, m)})
+		case len(down) > 0:
+			p := report.ProblemOf(s.Group, down[0])
 			if m.CloudState == cloud.MachineStopped || !planes.InOutage() {
 				p.Actions = nodeActions(s, m)
 			}
 			out = append(out, p)
-		case m.Phase == api.MemberFailed && s.Role == cluster.RoleControlPlane:
-			// Only a command takes a control plane out of etcd; the group makes no other.
-			out = append(out, report.Problem{
-				Group: s.Group, Node: m.Name, What: failureText(m), Do: controlPlaneAdvice(s, asTyped(s, rec, m)), Actions: nodeActions(s, m),
-			})
-			s.Failure = nil // which is this one's
-		default:
-			others = append(others, m)
 		}
-	}
-	read := s // the caller may have told of the silence already
-	read.Silent = cmp.Or(s.Silent, planes.Silent)
-	all := health.OfGroup(observe(read, planes, rec, now))
-	for _, c := range slices.Concat(all.Failing(health.EtcdHealthy, health.LeadersElected, health.ZonesBalanced),
-		all.Failing(health.MachineRunning, health.ServicesRunning, health.VolumesReady, health.HardwareMatches)) {
-		// The problem of a node that is down has the state of its machine.
-		if c.Type != health.MachineRunning || slices.ContainsFunc(others, func(m api.GroupMember) bool { return m.Name == c.Node }) {
-			out = append(out, problemOf(s, c))
-		}
-	}
-	s.Members = others
-	s.Database = live.DatabaseHealth{} // databaseProblems has it
-	s.Unknown = nil                    // they are shown, and left alone
-	if !lacks {
-		s.Backoff = nil // what could not be created is not wanted any more
-	}
-	if rest := GroupConditions(s, now); len(rest) > 0 {
-		p := report.Problem{Group: s.Group, What: "group " + s.Group + ": " + strings.Join(rest, "; "), Do: groupAdvice(s, lacks, growth, now)}
-		if s.Paused != nil || s.Blocked != "" {
-			p.Actions = []report.Action{
-				{Kind: report.ActionResumeGroup, Group: s.Group, Seen: report.Seen{Pause: report.PauseSeenAs(s.Paused != nil, s.Paused)}},
-			}
-		} else if why := api.GrowthFailure(s); p.Do == growth && why != nil && why.Kind != fault.Capacity && why.Reason != fault.BeyondMax {
-			p.Actions = []report.Action{{Kind: report.ActionResumeGroup, Group: s.Group, Retry: true, Seen: report.Seen{Pause: &report.SeenPause{}}}}
-		}
-		out = append(out, p)
 	}
 	return out
 }
 
-// groupAdvice is the remedy for the conditions of a group. The workers and their store come before growth, whose remedies need both.
+// silence tells once for all groups that their nodes cannot be read, unless a problem of the database or a lock-out explains that.
+func (c Cluster) silence(groups []api.GroupStatus, planes api.GroupStatus) []report.Problem {
+	if planes.APISilent() && planes.InOutage() && !c.LockedOut {
+		do, known := planes.Observed(nil, time.Time{}).SilenceRemedy(), "; the database answers the Ichor workers, and control planes run"
+		if do == "" {
+			return nil
+		}
+		if planes.Database.Replica.Generation > 0 {
+			known = "; the control plane runs"
+		}
+		return []report.Problem{{What: NodesUnreadable(planes).What + known, Do: do}}
+	}
+	for _, s := range groups {
+		if s.Store != "" || s.APISilent() && !c.LockedOut {
+			return []report.Problem{NodesUnreadable(s)}
+		}
+	}
+	return nil
+}
+
+// sizeProblem has the reasons why a group does not have its size, or would not get another.
+func sizeProblem(s api.GroupStatus, now time.Time) []report.Problem {
+	lacks, growth := s.LacksMachines(), api.GrowthAdvice(s)
+	failed := func(m api.GroupMember) bool { return m.Phase == api.MemberFailed }
+	if s.Role == cluster.RoleControlPlane && slices.ContainsFunc(s.Members, failed) {
+		s.Members, s.Failure = slices.DeleteFunc(slices.Clone(s.Members), failed), nil // nodesDown has them
+	}
+	if !lacks {
+		s.Backoff = nil // what could not be created is not wanted any more
+	}
+	reasons := Obstacles(s, now)
+	if len(reasons) == 0 {
+		return nil
+	}
+	p := report.Problem{Group: s.Group, What: "group " + s.Group + ": " + strings.Join(reasons, "; "), Do: groupAdvice(s, lacks, growth, now)}
+	if s.Paused != nil || s.Blocked != "" {
+		p.Actions = []report.Action{{Kind: report.ActionResumeGroup, Group: s.Group, Seen: report.Seen{Pause: report.PauseSeenAs(s.Paused != nil, s.Paused)}}}
+	} else if why := api.GrowthFailure(s); p.Do == growth && why != nil && why.Kind != fault.Capacity && why.Reason != fault.BeyondMax {
+		p.Actions = []report.Action{{Kind: report.ActionResumeGroup, Group: s.Group, Retry: true, Seen: report.Seen{Pause: &report.SeenPause{}}}}
+	}
+	return []report.Problem{p}
+}
+
+// groupAdvice is the remedy for the obstacles of a group. The workers come before growth, whose remedies need them.
 // A machine stays failed after the back-off, which ends when another one joins.
 func groupAdvice(s api.GroupStatus, lacks bool, growth remedy.Remedy, now time.Time) remedy.Remedy {
 	failed := slices.ContainsFunc(s.Members, func(m api.GroupMember) bool {
@@ -161,51 +175,12 @@ func groupAdvice(s api.GroupStatus, lacks bool, growth remedy.Remedy, now time.T
 		return s.PausedWatch
 	case s.Paused != nil || s.Blocked != "":
 		return "resume it with: " + remedy.ResumeGroup(s.Cluster.Name, s.Group)
-	case s.Store != "":
-		return health.StoreRemedy
 	case s.Silent.IsZero() && s.ReadTooOld(now):
 		return "check the workers: " + remedy.Doctor()
 	case !s.Ending && (s.Backoff != nil || failed):
 		return growth
 	}
 	return "show its machines with: " + remedy.Group(s.Cluster.Name, s.Group)
-}
-
-// DatabaseProblems are those of a cluster with kine. In an outage they explain a silent API.
-func DatabaseProblems(planes api.GroupStatus) (out []report.Problem) {
-	if planes.Store != "" {
-		return nil // nothing was asked
-	}
-	seen := planes.Observed(nil, time.Time{})
-	for _, c := range health.OfGroup(seen).Failing(health.DatabaseHealthy, health.DatabaseSafe) {
-		if !isWarning(c) {
-			p := problemOf(planes, c)
-			p.What += ". " + c.Impact
-			out = append(out, p)
-		}
-	}
-	if do := seen.SilenceRemedy(); do != "" && planes.APISilent() {
-		known := "; the database answers the Ichor workers, and control planes run"
-		if planes.Database.Replica.Generation > 0 {
-			known = "; the control plane runs"
-		}
-		out = append(out, report.Problem{What: NodesUnreadable(planes).What + known, Do: do})
-	}
-	return out
-}
-
-// DatabaseWarnings tell of a database that works, but has lost writes, or whose CA expires.
-func DatabaseWarnings(planes api.GroupStatus) (out []report.Problem) {
-	for _, c := range health.OfGroup(planes.Observed(nil, time.Time{})).Failing(health.DatabaseSafe) {
-		if isWarning(c) {
-			out = append(out, problemOf(planes, c))
-		}
-	}
-	return out
-}
-
-func isWarning(c health.Condition) bool {
-	return c.Reason == health.DatabaseWentBack || c.Reason == health.DatabaseCAExpiring
 }
 
 // nodeAdvice is recoveryAdvice, unless the database may be why a running machine's node is not ready.

@@ -32,15 +32,17 @@ type GroupView struct {
 	// Lost says that the cluster has this group, but its workflow does not run. Only the name is known then.
 	Lost     bool             `json:"lost,omitempty"`
 	Problems []report.Problem `json:"troubles,omitempty"`
+	// Notes are those of report.Findings.
+	Notes []report.Problem `json:"notes,omitempty"`
 	report.Warned
 }
 
 // Conclude sets the conditions and the problems of the group.
 func (v *GroupView) Conclude(now time.Time) {
 	if !v.Lost {
-		v.GroupStatus = WithConditions(v.GroupStatus, v.GroupStatus, cluster.Record{}, v.Stale, now)
+		c := Cluster{Stale: v.Stale}.Conclude([]api.GroupStatus{v.GroupStatus}, now)
+		v.GroupStatus, v.Problems, v.Notes = c.Groups[0], runs.ForCluster(c.Problems, v.Cluster, nil), c.Notes
 	}
-	v.Problems = runs.ForCluster(GroupProblems(v.GroupStatus, now), v.Cluster, nil)
 }
 
 // NewGroupReader reads node groups for a command that has a connection.

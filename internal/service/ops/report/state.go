@@ -15,7 +15,7 @@ const (
 	Paused   State = "paused"
 )
 
-// The states of clusters. A Degraded one has a failure that Ichor will try again by itself.
+// The states of clusters. A Degraded one has no problem, but a failure that Ichor will try again, or a warning of which people are alerted.
 const (
 	Degraded  State = "degraded"
 	Healthy   State = "healthy"

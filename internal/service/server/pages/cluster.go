@@ -126,8 +126,13 @@ func (p Cluster) view() *view {
 			row.Badge = badge{toneBad, "Failed"}
 		} else if a.Pending {
 			row.Badge = badge{toneIdle, "Pending"}
+		} else if len(a.Conditions) > 0 {
+			row.Badge = v.state(report.Degraded)
 		}
 		b.Addons = append(b.Addons, row)
+	}
+	for _, n := range s.Notes {
+		b.Problems = append(b.Problems, problem{Badge: badge{toneWarn, "Note"}, What: n.What, Do: string(n.Do)})
 	}
 	v.Body = b
 	return v

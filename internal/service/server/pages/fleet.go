@@ -64,6 +64,7 @@ type clusterRow struct {
 	Health, Waits                   badge
 	Note                            string
 	More                            []report.Problem
+	Faults                          []string
 	Attempts                        []attemptRow
 	Tags                            []label
 	TalosNote, KubernetesNote       badge
@@ -177,16 +178,18 @@ func (v *view) clusterRow(c clusterview.ListedCluster) clusterRow {
 	o := cmp.Or(c.Overview, new(clusterview.Overview))
 	r := clusterRow{
 		Name: c.Name, Provider: o.Provider, Zone: o.Zone, Nodes: o.Nodes, Ready: o.Ready, Tags: labelsOf(c.Labels), Health: v.state(c.State),
-		LastBackup: v.Ago(o.Backup.LastAt()), Attempts: v.attempts(o.BackupAttempts), NoBackups: "Unknown",
+		LastBackup: v.Ago(o.Backup.LastAt()), Attempts: v.attempts(o.BackupAttempts), NoBackups: "Unknown", Faults: c.Faults(),
 	}
 	r.Talos, r.Kubernetes = c.Changing.Describe(c.Talos, c.Kubernetes)
-	switch {
+	switch r.More = c.Notes; {
 	case len(c.Problems) > 0:
-		r.Note, r.More = c.Problems[0].What, c.Problems[1:]
+		r.Note, r.More = c.Problems[0].What, slices.Concat(c.Problems[1:], c.Notes)
 	case c.Problem != "":
 		r.Note = c.Problem
 	case len(c.Unknown) > 0:
 		r.Note = c.Unknown[0]
+	case len(c.Notes) > 0:
+		r.Note, r.More = c.Notes[0].What, c.Notes[1:]
 	}
 	if o.Backup != nil || c.Phase != cluster.PhaseReady {
 		r.NoBackups = "None"

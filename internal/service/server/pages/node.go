@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/service/ops/groupview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -87,16 +88,17 @@ func (p Node) view() *view {
 	if i := slices.IndexFunc(s.Nodes, func(m api.MemberStatus) bool { return m.Name == p.Node }); i >= 0 {
 		member, b.Group = s.Nodes[i], s.Nodes[i].Group
 	}
-	b.Member = v.node(s.Cluster.Name, member, rollsOf(s)[p.Node])
 	b.Problems = v.problems(slices.DeleteFunc(slices.Clone(s.Problems), func(one report.Problem) bool { return one.Node != p.Node }))
-	if o := p.View.Object; o != nil {
-		b.Talos, b.Kubelet = versionOf(o.Talos, s.Talos), versionOf(o.Kubelet, s.Kubernetes)
-		for _, c := range o.Conditions {
-			b.Conditions = append(b.Conditions, conditionRow{c, v.condition(c)})
-			if c.Type == "Ready" && c.Status != "True" && b.Member.Badge.Tone == toneOK { // the group learns it a moment later
-				b.Member.Badge = badge{toneBad, "Not ready"}
-			}
-		}
+	object := cmp.Or(p.View.Object, new(live.NodeReport))
+	member = groupview.WithReport(member, *object)
+	b.Member = v.node(s.Cluster.Name, member, rollsOf(s)[p.Node])
+	b.Talos, b.Kubelet = versionOf(object.Talos, s.Talos), versionOf(object.Kubelet, s.Kubernetes)
+	for _, c := range member.Conditions {
+		shown := live.NodeCondition{Type: string(c.Type), Status: string(c.Status), Reason: string(c.Reason), Message: c.Message, Since: c.Since}
+		b.Conditions = append(b.Conditions, v.condition(shown, "True"))
+	}
+	for _, c := range object.Conditions {
+		b.Conditions = append(b.Conditions, v.condition(c, kubeletWants[c.Type]))
 	}
 	if m := p.View.Machine; m != nil {
 		b.Talos = versionOf(m.Version, s.Talos)
@@ -135,20 +137,19 @@ func (b *nodePage) addMachine(v *view, m live.MachineReport) {
 	}
 }
 
-// condition knows the kubelet's own. For those of others, it does not know which status is good.
-func (v *view) condition(c live.NodeCondition) badge {
-	good := map[string]string{
-		"Ready": "True", "MemoryPressure": "False", "DiskPressure": "False", "PIDPressure": "False", "NetworkUnavailable": "False",
-	}[c.Type]
+// kubeletWants has the good status of the kubelet's own conditions. That of others is not known.
+var kubeletWants = map[string]string{"Ready": "True", "MemoryPressure": "False", "DiskPressure": "False", "PIDPressure": "False", "NetworkUnavailable": "False"}
+
+func (v *view) condition(c live.NodeCondition, good string) conditionRow {
 	switch {
 	case c.Status == good:
-		return v.badge(toneOK, c.Status)
+		return conditionRow{c, v.badge(toneOK, c.Status)}
 	case c.Status == "Unknown":
-		return badge{toneUnknown, c.Status}
+		return conditionRow{c, badge{toneUnknown, c.Status}}
 	case good == "":
-		return badge{toneIdle, c.Status}
+		return conditionRow{c, badge{toneIdle, c.Status}}
 	}
-	return badge{toneBad, c.Status}
+	return conditionRow{c, badge{toneBad, c.Status}}
 }
 
 func (v *view) service(s live.TalosService) badge {

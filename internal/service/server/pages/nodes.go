@@ -34,7 +34,8 @@ type nodeView struct {
 // mostCards is the size of a group up to which each node has a card.
 const mostCards = 18
 
-var phaseTones = map[api.MemberPhase]tone{
+// nodeTones has one for each word of groupview.NodeState, but for those that are warnings.
+var nodeTones = map[api.MemberPhase]tone{
 	api.MemberReady: toneOK, api.MemberWanted: toneIdle, api.MemberGone: toneIdle, api.MemberFailed: toneBad, report.StateUnknown: toneUnknown, "": toneUnknown,
 	groupview.PhaseKept: toneIdle, groupview.PhaseNotReady: toneBad,
 	api.MemberCreating: toneBusy, api.MemberBooting: toneBusy, api.MemberJoined: toneBusy, api.MemberDraining: toneBusy, api.MemberDeleting: toneBusy,
@@ -93,13 +94,14 @@ func rollsOf(s clusterview.ClusterStatus) map[string]api.NodeRoll {
 	return out
 }
 
-// node shows a machine's phase, unless the running upgrade has more to say about it.
+// node shows a machine's state, unless the running upgrade has more to say about it.
 func (v *view) node(of string, m api.MemberStatus, roll api.NodeRoll) nodeView {
-	n := nodeView{Name: cmp.Or(m.Name, m.ID), Address: cmp.Or(m.Address, m.Private), Note: m.Note}
+	state, note := groupview.NodeState(m)
+	n := nodeView{Name: cmp.Or(m.Name, m.ID), Address: cmp.Or(m.Address, m.Private), Note: note}
 	if m.Name != "" {
 		n.Link = NodePath(of, m.Name)
 	}
-	n.Badge = v.badge(cmp.Or(phaseTones[m.Phase], toneWarn), string(m.Phase))
+	n.Badge = v.badge(cmp.Or(nodeTones[api.MemberPhase(state)], toneWarn), string(state))
 	switch {
 	case roll.State == upgradeplan.RolloutRunning && roll.Blocked:
 		n.Badge, n.Note = badge{toneWait, "Blocked"}, roll.Note

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/people/audit"
 	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
@@ -365,6 +366,25 @@ func TestCommitURL(t *testing.T) {
 	} {
 		if got := commitURL(repository, "4be81c0"); got != want {
 			t.Errorf("%s leads to %q", repository, got)
+		}
+	}
+}
+
+// Pages know no type and no reason.
+func TestPagesShowAnyCondition(t *testing.T) {
+	s := healthyStatus("shop-eu")
+	s.Conditions = health.Conditions{{Type: "FansTurn", Status: health.False, Reason: "FanStuck", Message: "its fan is stuck"}}
+	s.Nodes[1].Conditions, s.Addons[0].Conditions = s.Conditions, s.Conditions
+	for name, tc := range map[string]struct {
+		page Page
+		want string
+	}{
+		"first":   {Fleet{Frame: frame(), Clusters: []clusterview.ListedCluster{clusterview.ListedCluster{}.With(s)}}, `>FanStuck<`},
+		"cluster": {Cluster{Frame: frame(), Status: s}, `(?s)id="node-.*>Degraded<.*Its fan is stuck.*id="addons".*Its fan is stuck.*>Degraded<`},
+		"node":    {Node{Frame: frame(), Status: s, Node: s.Nodes[1].Name}, `(?s)id="health">[^\n]*>Degraded<.*FansTurn.*FanStuck: its fan is stuck`},
+	} {
+		if text := html(t, tc.page); !regexp.MustCompile(tc.want).MatchString(text) {
+			t.Errorf("the %s page lacks %s:\n%s", name, tc.want, text)
 		}
 	}
 }

@@ -1,0 +1,47 @@
+package report
+
+import (
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/model/health"
+)
+
+// Findings are conditions as people read them.
+type Findings struct {
+	Problems []Problem
+	// Notes tell of what is wrong, and stops nothing.
+	Notes []Problem
+	// Unknown has a line for each type that is not known, unless another has the same.
+	Unknown []string
+}
+
+// Add takes conditions of a group, or of a cluster if group is empty. It knows no type, so a new one needs no change here.
+func (f *Findings) Add(group string, all health.Conditions) {
+	var unknown health.Conditions
+	for _, c := range all {
+		switch {
+		case c.Status == health.Unknown:
+			unknown = append(unknown, c)
+		case c.Status == health.True:
+		case IsWarning(c):
+			f.Notes = append(f.Notes, ProblemOf(group, c))
+		default:
+			f.Problems = append(f.Problems, ProblemOf(group, c))
+		}
+	}
+	for _, c := range unknown.ByType() {
+		if !slices.Contains(f.Unknown, c.Message) {
+			f.Unknown = append(f.Unknown, c.Message)
+		}
+	}
+}
+
+// ProblemOf returns a condition that is False, with its subject and its remedy.
+func ProblemOf(group string, c health.Condition) Problem {
+	return Problem{Group: group, Node: c.Node, What: c.Message, Do: c.Remedy}
+}
+
+// IsWarning reports whether a condition is no problem although it is False.
+func IsWarning(c health.Condition) bool {
+	return c.Reason == health.DatabaseWentBack || c.Reason == health.DatabaseCAExpiring || c.Reason == health.UnknownMachines
+}
