@@ -110,6 +110,26 @@ func (m monitored) Wake(ctx context.Context, w watch.Wait, c watch.Change) error
 	return unlessAbsent("wake "+w.WorkflowID, err)
 }
 
+// Conditions implements watch.Monitored.
+func (m monitored) Conditions(ctx context.Context, id string) (watch.GroupConditions, error) {
+	d, err := m.temporal.DescribeWorkflowExecution(ctx, id, "")
+	if err != nil {
+		return watch.GroupConditions{}, groupFault("describe "+id, err)
+	}
+	var healthy api.HealthyGroup
+	info := d.GetWorkflowExecutionInfo()
+	if memo := info.GetMemo().GetFields()[api.MemoHealthy]; memo != nil && m.payloads.FromPayload(memo, &healthy) == nil &&
+		healthy.RunID == info.GetExecution().GetRunId() {
+		return watch.GroupConditions{}, nil
+	}
+	var s api.GroupStatus
+	answer, err := m.temporal.QueryWorkflow(ctx, id, "", api.QueryGroup)
+	if err == nil {
+		err = answer.Get(&s)
+	}
+	return watch.GroupConditions{Cluster: s.Cluster.Name, Group: s.Group, Conditions: s.Conditions}, connect.Worker.Fault("query "+id, err)
+}
+
 // IsFollowed implements watch.Monitored.
 func (m monitored) IsFollowed(ctx context.Context, id string) bool {
 	v, err := api.DescribeMonitor(ctx, m.temporal, m.payloads, m.queue)

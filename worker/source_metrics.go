@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 )
 
 const (
@@ -24,6 +26,8 @@ var (
 		"1 if the worker could read the states of all Git sources from the store.", nil, nil)
 	metricSourceProblem = prometheus.NewDesc("ichor_source_problem",
 		"1 while the repository is unreachable, its newest commit is refused, or its file of waves cannot be used.", []string{"source", "problem"}, nil)
+	metricSourceCondition = prometheus.NewDesc("ichor_source_condition",
+		"1 for a condition of a source that is not True.", []string{"source", "type", "status", "reason"}, nil)
 	metricSourceUnreachable = prometheus.NewDesc("ichor_source_unreachable_timestamp_seconds",
 		"Since when the repository cannot be read; 0 while it can.", []string{"source"}, nil)
 	metricSourceClusters = prometheus.NewDesc("ichor_source_clusters",
@@ -107,8 +111,17 @@ func (g *sourceGauges) add(desc *prometheus.Desc, value float64, labels ...strin
 }
 
 func (g *sourceGauges) addSource(src gitops.GitSource, status gitops.SourceStatus, now time.Time) {
-	g.add(metricSourceProblem, oneIf(status.Unreachable != ""), src.Name, "unreachable")
-	g.add(metricSourceProblem, oneIf(status.Refused != ""), src.Name, "refused")
+	all := gitops.Conditions(src, status, gitops.Syncs{}, now)
+	for _, c := range all.ByType() {
+		if c.Status != health.True {
+			g.add(metricSourceCondition, 1, src.Name, string(c.Type), string(c.Status), string(c.Reason))
+		}
+	}
+	problem := func(name string, r health.Reason) {
+		g.add(metricSourceProblem, oneIf(slices.ContainsFunc(all, func(c health.Condition) bool { return c.Reason == r })), src.Name, name)
+	}
+	problem("unreachable", health.RepositoryUnreachable)
+	problem("refused", health.CommitRefused)
 	g.add(metricSourceUnreachable, secondsOf(status.Since), src.Name)
 	counts := map[[2]string]float64{}
 	for _, c := range status.Clusters {
@@ -121,7 +134,7 @@ func (g *sourceGauges) addSource(src gitops.GitSource, status gitops.SourceStatu
 		return
 	}
 	f := status.Fleet
-	g.add(metricSourceProblem, oneIf(f.Problem != "" || f.File != src.Waves), src.Name, "waves")
+	problem("waves", health.WavesInvalid)
 	g.add(metricFleetRollout, secondsOf(f.Since), src.Name)
 	g.add(metricFleetHalt, oneIf(f.Halt.By == "")*secondsOf(f.Halt.Since), src.Name, "failure")
 	g.add(metricFleetHalt, oneIf(f.Halt.By != "")*secondsOf(f.Halt.Since), src.Name, "operator")

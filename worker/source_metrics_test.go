@@ -97,6 +97,8 @@ func TestMetricsOfSources(t *testing.T) {
 			"ichor_fleet_wave_held_timestamp_seconds{fleet,prod} 100", "ichor_fleet_wave_held_timestamp_seconds{fleet,test} 0",
 			"ichor_fleet_wave_state{fleet,halted,prod} 1", "ichor_fleet_wave_state{fleet,halted,test} 1",
 			"ichor_source_clusters{fleet,failed,test} 1", "ichor_source_clusters{fleet,held,prod} 2", "ichor_source_clusters{plain,applied,} 1",
+			"ichor_source_condition{ChangeFailed,fleet,False,FilesApplied} 1", "ichor_source_condition{RepositoryUnreachable,plain,False,RepositoryReadable} 1",
+			"ichor_source_condition{WavesHalted,fleet,False,WavesProceeding} 1",
 			"ichor_source_problem{refused,fleet} 0", "ichor_source_problem{refused,plain} 0", "ichor_source_problem{unreachable,fleet} 0",
 			"ichor_source_problem{unreachable,plain} 1", "ichor_source_problem{waves,fleet} 0",
 			"ichor_source_unreachable_timestamp_seconds{fleet} 0", "ichor_source_unreachable_timestamp_seconds{plain} 50", "ichor_sources_readable{} 1",

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -121,6 +122,13 @@ func (a *Talos) compareConfig(ctx context.Context, r *activities.Renderer, in Ob
 		n.KeepsAPI = t.Role == cluster.RoleControlPlane && r.KeepsAPI(fit, n.Talos)
 	}
 	return nil
+}
+
+// ImageDrift returns how the Talos that a node of a group reports in a boot differs from the recorded one, as a comparison of nodes finds it.
+func ImageDrift(rec cluster.Record, group, node, bootID string, runs cluster.System) []driftplan.Difference {
+	n := upgradeplan.UpgradeNode{Name: node, Group: group, BootID: bootID, Talos: runs.Version, Build: runs.Build, Schematic: runs.Schematic}
+	want := plan.Versions{Talos: rec.Pinned.TalosVersion, Schematic: rec.Pinned.Schematic}
+	return driftplan.NodeDrift(rec.Ref.Name, withCountedSchematic(rec, rec.Pinned, n), want)
 }
 
 // withCountedSchematic returns a node with the schematic by which it is compared. It is up to date with its group's own image, or with

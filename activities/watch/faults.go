@@ -10,6 +10,9 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/health"
 )
@@ -19,7 +22,8 @@ const (
 	mostFaults = 10
 	// nodesPerTurn limits the nodes of a group whose Talos is read in one turn of etcd. Each needs a connection.
 	nodesPerTurn = 32
-	// silenceLimit is longer than the Node object of a dead machine stays Ready (node-monitor-grace-period), and than a reboot.
+	// silenceLimit is longer than the Node object of a dead machine stays Ready (node-monitor-grace-period), and than a reboot
+	// or the restart of a pod.
 	silenceLimit = 2 * time.Minute
 )
 
@@ -29,10 +33,11 @@ type faultReader struct{ *Watch }
 // watched is a node with what is known of it.
 type watched struct {
 	health.Talos
-	hardware []live.MachineFault
+	hardware, image []live.MachineFault
 	// bootID is that of its Node object, if that is Ready.
-	bootID              string
-	down, due, isUnread bool
+	bootID string
+	// held says that a workflow works on it.
+	down, held, due, isUnread bool
 }
 
 // seeFaults returns the observations of a read with the faults of its nodes. They are read as often as etcd, those of a large group in turns,
@@ -52,9 +57,16 @@ func (w faultReader) seeFaults(ctx context.Context, in WatchNodesInput, objects 
 			return nil // no answer is a result
 		})
 	out.Faults, out.Unread, out.Opened = nil, nil, nil
+	spare := mostFaults // another image is harmless, and many nodes may have it, so it gets only the room that is left
 	for _, n := range nodes {
-		all := slices.Concat(n.hardware, n.Known)
+		spare -= len(n.hardware) + len(n.Known)
+	}
+	for _, n := range nodes {
+		all := slices.Concat(n.hardware, n.Known, n.image)
 		room := min(len(all), mostFaults-len(out.Faults))
+		if spare -= len(n.image); spare < 0 {
+			room = min(room, len(all)-len(n.image))
+		}
 		if out.Faults = append(out.Faults, all[:room]...); n.isUnread || room < len(all) {
 			out.Unread = append(out.Unread, n.Node)
 		}
@@ -73,7 +85,7 @@ func (w faultReader) watchedNodes(ctx context.Context, in WatchNodesInput, objec
 		byName[o.Name] = o
 	}
 	turns := (len(in.Nodes) + nodesPerTurn - 1) / nodesPerTurn
-	turn := int(cmp.Or(in.at, time.Now()).UnixNano() / int64(max(nodesPerEtcd*w.Timing.Nodes, time.Second)) % int64(max(turns, 1)))
+	turn := in.turn(w.Timing, turns)
 	out := make([]*watched, len(in.Nodes))
 	for i, address := range in.Addresses {
 		n := &watched{Talos: health.Talos{Address: address, Pool: in.Cloud.HasPool()}}
@@ -83,14 +95,28 @@ func (w faultReader) watchedNodes(ctx context.Context, in WatchNodesInput, objec
 		if n.down = objects != nil && !o.Ready; o.Ready {
 			n.bootID = o.BootID
 		}
-		n.due = in.isEtcdsTurn(ctx) && i%turns == turn || len(n.Known)+len(n.hardware) > 0 || n.isUnread && turns == 1
+		if n.held = o.Holder != "" && o.Holder != cluster.VolumesHolder; n.held {
+			n.image = nil
+		}
+		n.due = in.isEtcdsTurn(ctx) && i%turns == turn || len(n.Known)+len(n.hardware)+len(n.image) > 0 || n.isUnread && turns == 1
 		if n.down || n.isUnread {
-			w.silent.Delete(n.key(in))
+			w.suspects.Delete(n.key(in))
 		}
 		out[i] = n
 	}
 	slices.SortFunc(out, func(a, b *watched) int { return strings.Compare(a.Node, b.Node) })
 	return out
+}
+
+// turn says whose turn it is, of things that share the turns of etcd.
+func (in WatchNodesInput) turn(t wire.Timing, turns int) int {
+	return int(cmp.Or(in.at, time.Now()).UnixNano() / int64(max(nodesPerEtcd*t.Nodes, time.Second)) % int64(max(turns, 1)))
+}
+
+// lasts reports whether the reads of this worker have found something wrong for silenceLimit. Its key has to be deleted when that ends.
+func (w faultReader) lasts(key string) bool {
+	since, _ := w.suspects.LoadOrStore(key, time.Now())
+	return time.Since(since.(time.Time)) >= silenceLimit
 }
 
 func (n *watched) key(in WatchNodesInput) string { return in.Cluster.UID + "/" + n.MachineID }
@@ -102,6 +128,8 @@ func (n *watched) recall(in WatchNodesInput) {
 		case f.MachineID != n.MachineID:
 		case f.OfHardware():
 			n.hardware = append(n.hardware, f)
+		case f.Kind == live.FaultImage:
+			n.image = append(n.image, f)
 		default:
 			n.Known = append(n.Known, f)
 		}
@@ -139,7 +167,7 @@ func (w faultReader) readTalos(ctx context.Context, in WatchNodesInput, nodes []
 	if len(due) == 0 {
 		return
 	}
-	_, bundle, err := activities.OpenCluster(ctx, w.Kube.Store, in.Cluster)
+	rec, bundle, err := activities.OpenCluster(ctx, w.Kube.Store, in.Cluster)
 	if err != nil {
 		return
 	}
@@ -147,16 +175,29 @@ func (w faultReader) readTalos(ctx context.Context, in WatchNodesInput, nodes []
 		ctx, cancel := context.WithTimeout(ctx, attempt.NodeTimeout)
 		defer cancel()
 		if n.NodeHealth, err = w.Kube.Machines.Health(ctx, bundle, n.Address); err == nil && n.BootID == n.bootID {
-			w.silent.Delete(n.key(in))
+			w.suspects.Delete(n.key(in))
 			n.Known, n.Opened = n.Faults(time.Now())
-			n.isUnread = false
+			n.image, n.isUnread = n.imageFaults(rec, in.Group), false
 			return nil
 		}
 		// The monitor may run on another worker.
-		if n.isUnread = n.isUnread || in.First != nil && slices.Contains(in.First.Seen.Unread, n.Node); !n.isUnread {
-			since, _ := w.silent.LoadOrStore(n.key(in), time.Now())
-			n.isUnread = time.Since(since.(time.Time)) >= silenceLimit
-		}
+		n.isUnread = n.isUnread || in.First != nil && slices.Contains(in.First.Seen.Unread, n.Node) || w.lasts(n.key(in))
 		return nil // no answer is a result
 	})
+}
+
+// imageFaults judges the Talos that a node has reported, unless a change is on its way to it.
+func (n *watched) imageFaults(rec cluster.Record, group string) []live.MachineFault {
+	if n.held || rec.Phase != cluster.PhaseReady || activities.IsUnfinished(rec) || rec.Pending.Has(cluster.WorkImage) {
+		return nil
+	}
+	found := talosact.ImageDrift(rec, group, n.Node, n.BootID, n.System)
+	if len(found) == 0 {
+		return nil
+	}
+	f := live.MachineFault{Node: n.Node, MachineID: n.MachineID, Kind: live.FaultImage, What: "its image differs: " + found[0].What, Do: found[0].Remedy}
+	if f.Since = time.Now(); len(n.image) > 0 {
+		f.Since = n.image[0].Since
+	}
+	return []live.MachineFault{f}
 }

@@ -45,8 +45,8 @@ type Watch struct {
 	Observe      attempt.Observer
 
 	notReady, conditions attempt.Gauges
-	// silent has since when Talos has not answered on nodes that are Ready, by the uid of their cluster and their machine id.
-	silent sync.Map
+	// suspects has since when Talos has not answered on a node that is Ready, or an addon has not been healthy, until their group knows that.
+	suspects sync.Map
 }
 
 // WatchGroupInput has the members of a node group as its workflow knows them. The activity

@@ -12,10 +12,11 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/health"
 )
 
-// Monitored are the node groups of the worker's task queue, by their workflow ids. None of these calls is an action that Temporal Cloud
-// bills, and none needs the store.
+// Monitored are the node groups of the worker's task queue, by their workflow ids. None of these calls needs the store, and only the query
+// of Conditions is an action that Temporal Cloud bills.
 type Monitored interface {
 	// List returns those that run. It may lag, and lack a group between two runs.
 	List(ctx context.Context) ([]string, error)
@@ -24,8 +25,16 @@ type Monitored interface {
 	// Input returns the input of such an activity, and Wake completes it. One that has ended is success for Wake.
 	Input(ctx context.Context, w Wait) (AwaitChangeInput, error)
 	Wake(ctx context.Context, w Wait, c Change) error
+	// Conditions returns those of a group by type. It queries the group, unless that has published that all are True.
+	Conditions(ctx context.Context, id string) (GroupConditions, error)
 	// IsFollowed reports whether a monitor runs, and has named the group in its last heartbeat.
 	IsFollowed(ctx context.Context, id string) bool
+}
+
+// GroupConditions are the conditions of a group, with its name and that of its cluster.
+type GroupConditions struct {
+	Cluster, Group string
+	Conditions     health.Conditions
 }
 
 // Wait identifies an AwaitChange activity.
@@ -186,8 +195,11 @@ func (m *monitor) follow(ctx context.Context, id string, read int64) {
 	m.read[id] = read
 	f := &follower{monitor: m, id: id, inherited: time.Unix(read, 0)}
 	m.running.Go(func() {
-		for pause(ctx, f.step(ctx)) {
-			continue
+		for ctx.Err() == nil {
+			wait := f.step(ctx)
+			began := time.Now()
+			f.reportConditions(ctx)
+			pause(ctx, wait-time.Since(began))
 		}
 	})
 }

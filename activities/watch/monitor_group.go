@@ -8,7 +8,9 @@ import (
 
 	"go.temporal.io/sdk/activity"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/health"
 )
 
 const (
@@ -27,6 +29,9 @@ type follower struct {
 	inherited time.Time
 	// events is the length of the group's history at the last step.
 	events int64
+	// own are the group's conditions as of a history with the length ownAt.
+	own   GroupConditions
+	ownAt int64
 
 	wait Wait
 	in   AwaitChangeInput
@@ -65,6 +70,29 @@ func (f *follower) step(ctx context.Context) time.Duration {
 	}
 	f.due = time.Now().Add(f.in.Every)
 	return f.in.Every
+}
+
+// MetricCondition is the gauge of the conditions of a group that are not True, by cluster, group, type, status and reason.
+const MetricCondition = "ichor_condition"
+
+// reportConditions reports those that the group itself has, which change only with its history. While it does not answer, the last ones
+// stay. Only what is wrong has a series, and that returns to 0 when it is not reported again.
+func (f *follower) reportConditions(ctx context.Context) {
+	if f.events != f.ownAt && f.events != 0 {
+		asking, cancel := context.WithTimeout(ctx, min(attempt.NodeTimeout, f.Timing.Nodes))
+		defer cancel()
+		if own, err := f.Monitored.Conditions(asking, f.id); err == nil {
+			f.own, f.ownAt = own, f.events
+		}
+	}
+	for _, c := range f.own.Conditions {
+		if c.Status != health.True {
+			tags := map[string]string{
+				"cluster": f.own.Cluster, "group": f.own.Group, "type": string(c.Type), "status": string(c.Status), "reason": string(c.Reason),
+			}
+			f.conditions.Report(ctx, MetricCondition, tags, 1, max(f.in.Every, f.Timing.Nodes)+readTimeout)
+		}
+	}
 }
 
 // learn reads the group's waits, ends the cancelled ones, and takes up a new one.

@@ -93,7 +93,7 @@ func (s NodesSeen) same(o NodesSeen) bool {
 
 // WatchNodes returns the state of nodes if it differs from the known one. Otherwise the attempt ends with NotYet, unless the input
 // asks for one read only. It reads Kubernetes, the etcd and the leaders of control planes, the age of backups, the database of a cluster with kine,
-// the faults of machines, and which spot machines the cloud is about to end.
+// addons, the faults of machines, and which spot machines the cloud is about to end.
 func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
 	defer attempt.Heartbeat(ctx, "reading the state of nodes")()
 	if ending := w.endingNodes(ctx, in); len(ending) > len(in.Known.Ending) {
@@ -156,32 +156,27 @@ func (w *Watch) awaitSecondRead(ctx context.Context, first time.Time) error {
 	}
 }
 
-// openNodes returns a client of the Kubernetes API, and the receivers for NodesSeen.
-func (w *Watch) openNodes(ctx context.Context, in WatchNodesInput) (activities.KubeAPI, []cluster.Receiver, error) {
+// openNodes returns a client of the Kubernetes API, the record unless the group is standalone, and the receivers for NodesSeen.
+func (w *Watch) openNodes(ctx context.Context, in WatchNodesInput) (activities.KubeAPI, cluster.Record, []cluster.Receiver, error) {
 	reading, cancel := attempt.Within(ctx, attempt.FactsTimeout) // an attempt that times out reports nothing
 	defer cancel()
 	if in.Kube.Kubeconfig != "" {
 		api, err := w.Kube.Open(reading, in.Kube)
-		return api, nil, err
+		return api, cluster.Record{}, nil, err
 	}
 	api, rec, err := w.Kube.API(reading, in.Kube.Ref)
 	if err != nil || !in.Etcd || w.Notices == nil {
-		return api, nil, err
+		return api, rec, nil, err
 	}
 	notify.Remember(ctx, w.Notices, rec.Spec.Notify)
-	return api, rec.Spec.Notify, nil
+	return api, rec, rec.Spec.Notify, nil
 }
 
 // seeNodes reads everything once, and reports the metrics.
 func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (out NodesSeen, err error) {
-	defer func() {
-		if err == nil {
-			reportConditions(ctx, w, in, out)
-		}
-	}()
 	unread := in.Known
 	unread.Silent, unread.Store = true, ""
-	api, receivers, err := w.openNodes(ctx, in)
+	api, rec, receivers, err := w.openNodes(ctx, in)
 	switch {
 	case err == nil:
 	case ctx.Err() != nil, fault.Is(err, fault.NotYet), fault.ReasonOf(err) == fault.OtherCluster:
@@ -215,7 +210,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (out NodesSeen
 	out.Etcd, out.Backups, out.Ending = w.seeEtcd(ctx, in), w.seeBackups(ctx, in), in.Known.Ending
 	out.Holds, out.Receivers = w.seeHolds(ctx, in, nodes), receivers
 	out.Database, out.LockedOut = w.seeDatabase(ctx, in, false), w.seeLockOut(ctx, in, false)
-	out.Leaderless = w.seeLeaders(ctx, in, api, out)
+	out.Leaderless, out.Found = w.seeLeaders(ctx, in, api, out), faultReader{w}.seeFound(ctx, in, rec, nodes)
 	for _, name := range in.Nodes {
 		if !ready[in.Prefix+name] && !ready[name] {
 			out.Down = append(out.Down, name)
@@ -232,32 +227,3 @@ const activityWatchNodes = "WatchNodes"
 
 // MetricNodesNotReady is the gauge of nodes that were ready and are not, by cluster and group.
 const MetricNodesNotReady = "ichor_nodes_not_ready"
-
-// MetricCondition is the gauge of the conditions of a group that are not True, by cluster, group, type, status and reason.
-const MetricCondition = "ichor_condition"
-
-// reportConditions reports those that a read shows. Only what is wrong has a series, and that returns to 0 when it is not reported again.
-func reportConditions(ctx context.Context, w *Watch, in WatchNodesInput, seen NodesSeen) {
-	g := health.Group{
-		Cluster: in.Cluster.Name, Name: in.Group, ControlPlanes: in.Etcd, Pool: in.Cloud.HasPool(), Foreign: in.Addresses == nil,
-		Observations: seen.Observations, Store: seen.Store,
-	}
-	if seen.Silent {
-		g.Silent = time.Now()
-	}
-	for i, short := range in.Nodes {
-		var n health.Node
-		n.Name, _ = in.identity(i)
-		if slices.Contains(seen.Down, short) {
-			n.NotReady = time.Now()
-		}
-		g.Nodes = append(g.Nodes, n)
-	}
-	g.Members = g.Nodes
-	for _, c := range health.OfGroup(g).ByType() {
-		if c.Status != health.True {
-			tags := map[string]string{"cluster": g.Cluster, "group": g.Name, "type": string(c.Type), "status": string(c.Status), "reason": string(c.Reason)}
-			w.conditions.Report(ctx, MetricCondition, tags, 1, 2*w.Timing.Nodes+readTimeout)
-		}
-	}
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/sourceview"
 	"github.com/ichor-project/ichor/starter/cli"
@@ -50,8 +51,8 @@ func newSourceShow(a *cli.App) *cobra.Command {
 applying, applied, approval (needs ichor approve), refused, failed, stopped (by a user),
 invalid, missing (no file) or deleted.
 
-JSON: source, status, schedule, holds (the pause and the soak of each cluster) and waits (such as
-for a maintenance window).`,
+JSON: source, status, schedule, conditions, holds (the pause and the soak of each cluster) and
+waits (such as for a maintenance window).`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			v, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.GetSource, ops.SourceQuery{Source: args[0]})
@@ -116,8 +117,8 @@ func printSource(out io.Writer, v sourceview.SourceView) error {
 	for _, name := range src.Paused {
 		fmt.Fprintf(out, "  paused:   %s; resume it with: %s\n", name, remedy.ResumeSourceCluster(src.Name, name))
 	}
-	if s.Rewritten {
-		fmt.Fprintf(out, "  remedy:   if that commit is correct, accept it with: %s\n", remedy.AcceptCommit(src.Name, s.Head))
+	if refused := v.Conditions.Failing(health.CommitAccepted); len(refused) > 0 && refused[0].Remedy != "" {
+		fmt.Fprintf(out, "  remedy:   %s\n", refused[0].Remedy)
 	}
 	for _, w := range s.Warnings {
 		fmt.Fprintf(out, "  warning:  %s\n", phrase.Printable(w))

@@ -240,7 +240,7 @@ var table = []layer{
 	{path: "activities/drift activities/preflight", may: join(acts, []string{"activities/addons"}), only: sdk, never: clients},
 	{path: "activities/source", may: join(acts, []string{"activities/notify"}), only: sdk, never: clients},
 	{path: "activities/sweep", may: join(acts, []string{"activities/backup"}), only: sdk, never: clients},
-	{path: "activities/watch", may: join(acts, []string{"activities/backup", "activities/notify"}), only: sdk, never: clients},
+	{path: "activities/watch", may: join(acts, []string{"activities/addons", "activities/backup", "activities/notify"}), only: sdk, never: clients},
 	{path: "activities/...", may: acts, only: sdk, never: clients},
 
 	{path: "workflows/api", may: decides, only: sdk, never: join(anyActivity, kubernetes, talos, clouds, stores)},
@@ -329,7 +329,7 @@ var table = []layer{
 			"internal/people/credentials", "internal/service/remote", "internal/service/server", "internal/people/signin", "internal/service/inspect",
 			"internal/specs/compare", "internal/process/connect", "internal/base/fault", "internal/specs/importer", "internal/model/preview",
 			"internal/process/installation", "internal/model/plan/...", "internal/model/preset", "internal/secrets/...", "internal/specs/specfile",
-			"internal/clients/talos/...", "internal/process/telemetry", "internal/process/owner",
+			"internal/clients/talos/...", "internal/process/telemetry", "internal/process/owner", "internal/model/health",
 		},
 		not: clouds, never: machines,
 	},

@@ -10,13 +10,16 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
+	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// Health reads the stage, the services and the volumes of a node. Errors as of Machines.Probe; NotYet early in a boot.
+// Health reads the stage, the image, the services, the volumes and the links of a node. Errors as of Machines.Probe; NotYet early in a boot.
 func (Machines) Health(ctx context.Context, bundle secrets.Value, address string) (live.NodeHealth, error) {
 	return askNode(ctx, bundle, address, func(n *Node) (out live.NodeHealth, err error) {
 		status, err := n.MachineStatus(ctx)
@@ -37,9 +40,40 @@ func (Machines) Health(ctx context.Context, bundle secrets.Value, address string
 		if err = volumeStates(ctx, n.system, &out); err != nil {
 			return out, err
 		}
+		if out.System, err = runningSystem(ctx, n.system); err != nil {
+			return out, err
+		}
+		if out.Links, err = namedLinks(ctx, n.system); err != nil {
+			return out, err
+		}
 		out.BootID, err = n.bootID(ctx)
 		return out, err
 	})
+}
+
+func runningSystem(ctx context.Context, n *system) (out cluster.System, err error) {
+	tag, err := n.tag(ctx)
+	if err != nil {
+		return out, err
+	}
+	r := factsReader{node: n}
+	err = r.readExtensions(ctx)
+	out.Version, out.Build = cluster.SplitBuild(machineText(tag))
+	out.Schematic = machineText(r.facts.Schematic)
+	return out, err
+}
+
+// namedLinks lists the links, among them those of all pods, only if the config names one.
+func namedLinks(ctx context.Context, n *system) ([]live.NamedLink, error) {
+	active, err := call(ctx, n, "read machine config", repeatable, readTimeout, func(ctx context.Context) (*config.MachineConfig, error) {
+		return getResource[*config.MachineConfig](ctx, n, config.ActiveID)
+	})
+	if err != nil || active == nil || len(machineconfig.NamedLinks(active.Provider(), nil)) == 0 {
+		return nil, err
+	}
+	r := hardwareReader{node: n}
+	err = r.readLinks(ctx)
+	return machineconfig.NamedLinks(active.Provider(), r.out.Links), err
 }
 
 func uptime(ctx context.Context, n *system) (time.Duration, error) {

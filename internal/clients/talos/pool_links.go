@@ -39,6 +39,8 @@ func (r *hardwareReader) readLinks(ctx context.Context) error {
 		if spec := l.TypedSpec(); spec.Physical() || len(own[spec.Index]) > 0 {
 			r.out.Links = append(r.out.Links, live.Link{
 				Name: machineText(l.Metadata().ID()), AltNames: slices.Collect(netres.AllLinkAliases(l)), MAC: permanentMAC(spec), Addresses: own[spec.Index],
+				// Some drivers report no state. Talos counts that as up (OperatorSpecController).
+				Down: spec.OperationalState != nethelpers.OperStateUp && spec.OperationalState != nethelpers.OperStateUnknown,
 			})
 		}
 	}

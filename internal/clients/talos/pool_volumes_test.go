@@ -48,7 +48,8 @@ func TestVolumesOfANode(t *testing.T) {
 	}
 	state, err := machineAPI.Health(t.Context(), m.bundle, m.address)
 	if err != nil || state.BootID != h.BootID || state.Stage == "" || !cmp.Equal(state.Failed, h.Failed) ||
-		!slices.Equal(state.Open, []string{"u-locked", "u-spare"}) {
+		!slices.Equal(state.Open, []string{"u-locked", "u-spare"}) || state.System != h.System() ||
+		!slices.Equal(state.Links, []live.NamedLink{{Name: "eth7", Fault: live.FaultNoLink, Needed: true}}) {
 		t.Errorf("its health: %+v, %v", state, err)
 	}
 	if !slices.Equal(h.Static, []netip.Addr{netip.MustParseAddr("192.0.2.7")}) {

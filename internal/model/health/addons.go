@@ -6,12 +6,6 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// AddonHealthy is the type of the conditions of addons. Their keys are the names of the addons.
-const AddonHealthy Type = "AddonHealthy"
-
-// ObjectUnhealthy is the reason of an addon whose pods do not run, for example.
-const ObjectUnhealthy Reason = "ObjectUnhealthy"
-
 // OfAddon returns the condition of an addon from the problems of its objects, or from the error of reading them.
 func OfAddon(name string, problems []cluster.ObjectProblem, err error) Condition {
 	out := Condition{Type: AddonHealthy, Status: True, Reason: AsExpected, Key: name}
@@ -24,6 +18,14 @@ func OfAddon(name string, problems []cluster.ObjectProblem, err error) Condition
 		out.Status, out.Reason, out.Message = False, ObjectUnhealthy, first.String()
 	}
 	return out
+}
+
+// Addon returns the condition of one addon, from Observations.Found or from a result of OfGroup, which may have one for all addons.
+func (all Conditions) Addon(name string) Condition {
+	if i := slices.IndexFunc(all, func(c Condition) bool { return c.Type == AddonHealthy && (c.Key == name || c.Key == "") }); i >= 0 {
+		return all[i]
+	}
+	return OfAddon(name, nil, nil)
 }
 
 // AddonProblem says what is wrong with the addon of a condition, and which command shows more.

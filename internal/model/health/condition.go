@@ -1,5 +1,5 @@
-// Package health derives the conditions of nodes, node groups and clusters from what was observed of them, on every provider alike.
-// Status, alerts, metrics and custom resources show these conditions. All functions are pure.
+// Package health derives the conditions of nodes, node groups, addons and clusters from what was observed of them, on every provider alike.
+// Those of sources come from gitops. Status, alerts, metrics and custom resources show these conditions. All functions are pure.
 package health
 
 import (
@@ -21,7 +21,7 @@ const (
 	Unknown Status = "Unknown"
 )
 
-// Condition is one aspect of the health of a node, a node group or a cluster.
+// Condition is one aspect of the health of a node, a node group, an addon, a cluster or a source.
 type Condition struct {
 	Type    Type          `json:"type"`
 	Status  Status        `json:"status"`
@@ -48,14 +48,19 @@ func because(r Reason, key, message string) Condition {
 	return Condition{Type: rule.Type, Status: rule.Status, Reason: r, Key: key, Message: message}
 }
 
+// Condition returns one with the reason, its type and its status.
+func (r Reason) Condition(key, message string, do remedy.Remedy) Condition {
+	return because(r, key, message).advise("", do)
+}
+
 // advise adds what a condition means, and what helps.
 func (c Condition) advise(impact string, do remedy.Remedy) Condition {
 	c.Impact, c.Remedy = impact, do
 	return c
 }
 
-// orTrue adds a condition that is True for each of some types that the list lacks.
-func (all Conditions) orTrue(types ...Type) Conditions {
+// OrTrue adds a condition that is True for each of some types that the list lacks.
+func (all Conditions) OrTrue(types ...Type) Conditions {
 	for _, t := range types {
 		if !all.Has(t) {
 			all = append(all, Condition{Type: t, Status: True, Reason: AsExpected})

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 )
 
@@ -23,6 +24,9 @@ var harms = []func(*Node){
 	withFault(live.MachineFault{Kind: live.FaultService, Service: "ext-a"}),
 	withFault(live.MachineFault{Kind: live.FaultVIP}),
 	func(n *Node) { n.TalosUnread = true },
+	withFault(live.MachineFault{Kind: live.FaultNoLink, Link: "eth1"}),
+	withFault(live.MachineFault{Kind: live.FaultLinkDown, Link: "eth2"}),
+	withFault(live.MachineFault{Kind: live.FaultImage}),
 }
 
 const notReady, talosUnread = 1, 7
@@ -73,7 +77,7 @@ func TestByTypeHasEachTypeOnceWithItsWorstStatus(t *testing.T) {
 				}
 			}
 		}
-		if !slices.Equal(types, []Type{MachineRunning, NodeReady, ServicesRunning, VolumesReady, HardwareMatches}) {
+		if !slices.Equal(types, []Type{MachineRunning, NodeReady, ServicesRunning, VolumesReady, LinksUp, ImageCurrent, HardwareMatches}) {
 			t.Fatal(types)
 		}
 	})
@@ -112,7 +116,7 @@ func TestOfGroupAndCluster(t *testing.T) {
 		"healthy":  {Group{ControlPlanes: true}, nil},
 		"a volume": {Group{Observations: volume}, []string{"VolumesReady False VolumeFailed"}},
 		"Talos does not answer": {Group{Observations: Observations{Unread: []string{"a"}}}, []string{
-			"ServicesRunning Unknown NotRead", "VolumesReady Unknown NotRead",
+			"ServicesRunning Unknown NotRead", "VolumesReady Unknown NotRead", "LinksUp Unknown NotRead", "ImageCurrent Unknown NotRead",
 		}},
 		"a node of another tool": {Group{Foreign: true, Silent: t0}, []string{"NodeReady Unknown NotRead"}},
 		"a machine of no group":  {Group{Strays: []string{"x"}}, []string{"MachinesKnown False UnknownMachines"}},
@@ -122,12 +126,13 @@ func TestOfGroupAndCluster(t *testing.T) {
 			"ZonesBalanced Unknown NotRead",
 		}},
 		"silence ends no fault": {Group{ControlPlanes: true, Silent: t0, Observations: volume}, []string{
-			"NodeReady Unknown NotRead", "ServicesRunning Unknown NotRead", "VolumesReady False VolumeFailed", "APIReachable False APISilent",
-			"EtcdHealthy Unknown NotRead", "LeadersElected Unknown NotRead",
+			"NodeReady Unknown NotRead", "ServicesRunning Unknown NotRead", "VolumesReady False VolumeFailed", "LinksUp Unknown NotRead",
+			"ImageCurrent Unknown NotRead", "APIReachable False APISilent", "EtcdHealthy Unknown NotRead", "LeadersElected Unknown NotRead",
+			"AddonHealthy Unknown NotRead",
 		}},
 		"no store": {Group{ControlPlanes: true, Foreign: true, Silent: t0, Store: "away", Observations: kine}, []string{
 			"NodeReady Unknown NotRead", "APIReachable Unknown StoreUnavailable", "LeadersElected Unknown NotRead", "DatabaseHealthy Unknown NotRead",
-			"DatabaseSafe Unknown NotRead", "BackupsCurrent Unknown NotRead",
+			"DatabaseSafe Unknown NotRead", "BackupsCurrent Unknown NotRead", "AddonHealthy Unknown NotRead",
 		}},
 	} {
 		tc.g.Nodes = slices.Concat([]Node{{Name: "a", Zone: "x"}}, tc.g.Nodes)
@@ -143,6 +148,18 @@ func TestOfGroupAndCluster(t *testing.T) {
 		}
 		if slices.ContainsFunc(OfCluster(groups, false), func(c Condition) bool { return c.Status == True }) {
 			t.Errorf("%s: something is True although a group has not answered", name)
+		}
+	}
+}
+
+func TestNodesOfNoGroup(t *testing.T) {
+	rec := cluster.Record{
+		Ref: cluster.Ref{Name: "demo"}, Spec: cluster.Spec{NodeGroups: []cluster.NodeGroup{{Name: "new"}}},
+		GroupWorkflows: []string{cluster.GroupID("demo", "leaving")}, Nodes: map[string]cluster.NodeRecord{"box": {Group: cluster.ControlPlaneGroup}},
+	}
+	for name, other := range map[string]bool{"demo-new-abcde": false, "demo-leaving-abcde": false, "box": false, "demo-gpu-1": true, "laptop": true} {
+		if got := OfOtherNodes(rec, []live.KubeNode{{Name: name}}); len(got) > 0 != other {
+			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }

@@ -69,13 +69,13 @@ func OfGroup(g Group) Conditions {
 	for _, n := range nodes {
 		out = append(out, slices.DeleteFunc(OfNode(g.Complete(n)), func(c Condition) bool { return c.Status == True })...)
 	}
-	out = out.orTrue(MachineRunning, NodeReady, MachinesAvailable, MachinesKnown).orTrue(g.Complete(Node{}).talosTypes()...)
+	out = append(out, g.found(MachinesKnown)...).OrTrue(MachineRunning, NodeReady, MachinesAvailable, MachinesKnown).OrTrue(g.Complete(Node{}).talosTypes()...)
 	if !g.ControlPlanes {
 		return out
 	}
-	out = slices.Concat(out, g.reachability(), g.spread(), g.etcd(), g.leaders(), g.databaseHealth(), g.databaseSafety(), g.backups())
+	out = slices.Concat(out, g.reachability(), g.spread(), g.etcd(), g.leaders(), g.databaseHealth(), g.databaseSafety(), g.backups(), g.found(AddonHealthy))
 	// While the Kubernetes API is silent, the database and the backups are still read.
-	ofAPI, ofStore := []Type{EtcdHealthy, LeadersElected}, []Type{BackupsCurrent}
+	ofAPI, ofStore := []Type{EtcdHealthy, LeadersElected, AddonHealthy}, []Type{BackupsCurrent}
 	if g.Database.Address != "" {
 		ofAPI, ofStore = ofAPI[1:], append(ofStore, DatabaseHealthy, DatabaseSafe)
 	}
@@ -85,7 +85,7 @@ func OfGroup(g Group) Conditions {
 	if g.Stale != "" || g.Store != "" {
 		out = append(out, notRead(g.unread(), ofStore...)...)
 	}
-	return out.orTrue(APIReachable).orTrue(ofAPI...).orTrue(ofStore...)
+	return out.OrTrue(APIReachable).OrTrue(ofAPI...).OrTrue(ofStore...)
 }
 
 // Complete returns one of its nodes with what the group knows of it.
@@ -95,6 +95,38 @@ func (g Group) Complete(n Node) Node {
 	n.TalosUnread = unread || g.LockedOut
 	n.Faults = slices.DeleteFunc(slices.Clone(g.Faults), func(f live.MachineFault) bool { return f.Node != n.Name })
 	return n
+}
+
+// found returns those of Found that have a type. That of an addon gets its name.
+func (g Group) found(t Type) (out Conditions) {
+	for _, c := range g.Found {
+		if c.Type == AddonHealthy {
+			c.Message = "addon " + c.Key + ": " + c.Message
+		}
+		if c.Type == t {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// mostOtherNodes limits the result of OfOtherNodes, since the history of a group has it at each read.
+const mostOtherNodes = 5
+
+// OfOtherNodes returns a condition for the first of the Nodes that no group of a cluster has made.
+func OfOtherNodes(rec cluster.Record, nodes []live.KubeNode) (out Conditions) {
+	for _, n := range nodes {
+		group := rec.GroupOfNode(n.Name)
+		if _, has := plan.GroupNamed(rec.Spec, group); has || group == cluster.ControlPlaneGroup ||
+			slices.Contains(rec.GroupWorkflows, cluster.GroupID(rec.Ref.Name, group)) {
+			continue
+		}
+		out = append(out, because(UnknownNodes, "node "+n.Name, "node "+n.Name+" belongs to no node group of the cluster").
+			advise("Ichor does not upgrade or repair it, and gives it no new secrets.",
+				"unless it is meant to be there, find out where it is from: "+remedy.Describe(remedy.Object{Type: "node", Name: n.Name})))
+	}
+	slices.SortFunc(out, func(a, b Condition) int { return cmp.Compare(a.Key, b.Key) })
+	return out[:min(len(out), mostOtherNodes)]
 }
 
 // unread says why the state of the nodes is not known; empty if it is.
@@ -153,26 +185,49 @@ func (g Group) Silence() Condition {
 	return c
 }
 
-// spread judges the zones of control planes. Those of worker nodes are the autoscaler's choice, and a pool knows only where a machine stood
-// when it was taken.
+// spread judges the zones of control planes. Those of worker nodes are the autoscaler's choice.
 func (g Group) spread() (out Conditions) {
 	switch {
-	case len(g.Zones) < 2 || g.Pool:
+	case len(g.Zones) < 2:
 		return nil
 	case g.Changing:
 		return notRead("control planes are being added or replaced", ZonesBalanced)
+	case g.Pool: // a member has only the zone for which its machine was taken
+		out = slices.DeleteFunc(g.found(ZonesBalanced), func(c Condition) bool {
+			return !slices.ContainsFunc(g.Nodes, func(n Node) bool { return c.Key == keyZones+n.Name })
+		})
+	default:
+		out = uneven(ZonesUneven, "when the other zones have capacity", g.Cluster, g.Zones, g.Nodes)
 	}
+	return out.OrTrue(ZonesBalanced)
+}
+
+// keyZones begins the key of uneven zones, which ends with the node to replace.
+const keyZones = "zone of "
+
+// OfRacks judges the control planes of a pool by the zones of their entries. An entry without one is in no zone's way.
+func OfRacks(rec cluster.Record, pool cluster.Pool, names []string) Conditions {
+	var nodes []Node
+	for _, name := range names {
+		entry, _ := pool.Named(name)
+		nodes = append(nodes, Node{Name: name, Zone: entry.Zone})
+	}
+	return uneven(RacksUneven, "when the pool has a free machine in another zone", rec.Ref.Name, rec.Spec.ControlPlane.Zones, nodes)
+}
+
+func uneven(r Reason, when remedy.Remedy, clusterName string, over []string, nodes []Node) Conditions {
 	var zones []string
-	for _, n := range g.Nodes {
-		zones = append(zones, n.Zone)
+	for _, n := range nodes {
+		zones = append(zones, cmp.Or(n.Zone, "no known zone"))
 	}
-	if excess := plan.ExcessInZones(cluster.ControlPlane{Replicas: len(zones), Zones: g.Zones}, zones); len(excess) > 0 {
-		slices.Sort(zones)
-		out = Conditions{because(ZonesUneven, "zones", "the control planes are not spread evenly: they are in "+strings.Join(zones, ", ")).
-			advise("The loss of one zone may take the Kubernetes API down.",
-				"when the other zones have capacity, replace one: "+remedy.Replace(g.Cluster, g.Nodes[excess[0]].Name))}
+	excess := plan.ExcessInZones(cluster.ControlPlane{Replicas: len(zones), Zones: over}, zones)
+	if len(excess) == 0 {
+		return nil
 	}
-	return out.orTrue(ZonesBalanced)
+	slices.Sort(zones)
+	name := nodes[excess[0]].Name
+	return Conditions{because(r, keyZones+name, "the control planes are not spread evenly: they are in "+strings.Join(zones, ", ")).
+		advise("The loss of one zone may take the Kubernetes API down.", when+", replace one: "+remedy.Replace(clusterName, name))}
 }
 
 func (g Group) etcd() (out Conditions) {
@@ -221,7 +276,7 @@ func (g Group) backups() Conditions {
 func OfCluster(groups []Conditions, allAnswered bool) Conditions {
 	all := slices.Concat(groups...)
 	if !allAnswered {
-		all = all.orTrue(NodeReady)
+		all = all.OrTrue(NodeReady)
 		for _, c := range all.ByType() {
 			if c.Status == True {
 				all = append(all, notRead("not all node groups have answered", c.Type)...)

@@ -18,7 +18,7 @@ type Node struct {
 	NotReady time.Time
 	Note     string
 	Recovery remedy.Remedy
-	// Faults are those of Talos.Faults and of a pool's hardware.
+	// Faults are those of Talos.Faults, of its image and of a pool's hardware.
 	Faults []live.MachineFault
 	// Unread says why nothing current is known of it; empty if something is. TalosUnread says that only Talos was not read.
 	Unread      string
@@ -64,7 +64,7 @@ func OfNode(n Node) Conditions {
 	for i := range out {
 		out[i].Node = n.Name
 	}
-	return out.orTrue(MachineRunning, NodeReady).orTrue(ofTalos...)
+	return out.OrTrue(MachineRunning, NodeReady).OrTrue(ofTalos...)
 }
 
 // talosTypes are the types that only Talos can tell.
@@ -73,9 +73,9 @@ func (n Node) talosTypes() []Type {
 	case n.Foreign:
 		return nil
 	case n.Pool:
-		return []Type{ServicesRunning, VolumesReady, HardwareMatches}
+		return []Type{ServicesRunning, VolumesReady, LinksUp, ImageCurrent, HardwareMatches}
 	}
-	return []Type{ServicesRunning, VolumesReady}
+	return []Type{ServicesRunning, VolumesReady, LinksUp, ImageCurrent}
 }
 
 func notRead(why string, types ...Type) (out Conditions) {
@@ -107,7 +107,10 @@ func machineConditions(n Node) Conditions {
 }
 
 func faultCondition(f live.MachineFault) Condition {
-	const unusable = "The node is Ready, but its pods cannot use that volume."
+	const (
+		unusable    = "The node is Ready, but its pods cannot use that volume."
+		unconnected = "The node is Ready, but lacks that network, or a member of a bond."
+	)
 	reason, thing, impact := OtherHardware, "machine", "The node works, but Ichor cannot reset its machine."
 	switch f.Kind {
 	case live.FaultVolume:
@@ -118,6 +121,12 @@ func faultCondition(f live.MachineFault) Condition {
 		reason, thing, impact = BootIncomplete, "boot", "The node is Ready, but Talos reboots it every 70 minutes, without a drain."
 	case live.FaultService:
 		reason, thing, impact = ServiceFailing, "service "+f.Service, "The node is Ready, but lacks that service."
+	case live.FaultNoLink:
+		reason, thing, impact = LinkMissing, "link "+f.Link, unconnected
+	case live.FaultLinkDown:
+		reason, thing, impact = LinkDown, "link "+f.Link, unconnected
+	case live.FaultImage:
+		reason, thing, impact = OtherImage, "image", "The node works, but may lack extensions or fixes."
 	case live.FaultVIP:
 		reason, impact = VIPLinkMissing, "The endpoint answers only while another control plane has that address."
 	case live.FaultIdentity:

@@ -8,16 +8,19 @@ import (
 )
 
 // Observations are what the reads of a node group have found beyond the readiness of its nodes. The activity that reads them, the group's
-// state and its status embed them, so a new fact is a field here, a term in Same, and its conditions.
+// state and its status embed them, so a new fact is a kind of the Faults of nodes, or a condition in Found.
 type Observations struct {
 	// Faults are the first of those of its nodes, by name.
 	Faults []live.MachineFault `json:"faults,omitempty"`
 	// Unread are the nodes that are Ready and whose Talos does not answer, or whose faults had no room; sorted.
 	Unread []string `json:"unread,omitempty"`
-	// Opened are the volumes that nodes of a pool have had open, as MACHINE-ID/VOLUME; sorted.
+	// Opened are the volumes that nodes of a pool have had open, and the links that nodes have had up, as MACHINE-ID/ID; sorted.
 	Opened []string `json:"opened,omitempty"`
 
 	// The rest is known only to the group of the control planes.
+
+	// Found are the conditions that are not True, of those that a read derives from the record: of addons, racks, and nodes of no group.
+	Found Conditions `json:"found,omitempty"`
 
 	Etcd []live.EtcdProblem `json:"etcd,omitempty"`
 	// Leaderless are the components of Kubernetes that have no leader.
@@ -33,6 +36,7 @@ type Observations struct {
 // Same reports whether two reads have found the same. It ignores the texts of errors, which may differ each time.
 func (o Observations) Same(p Observations) bool {
 	return slices.EqualFunc(o.Faults, p.Faults, live.MachineFault.Same) && slices.Equal(o.Unread, p.Unread) && slices.Equal(o.Opened, p.Opened) &&
+		len(Worse(o.Found, p.Found))+len(Worse(p.Found, o.Found)) == 0 &&
 		slices.Equal(o.Etcd, p.Etcd) && slices.Equal(o.Leaderless, p.Leaderless) && o.LockedOut == p.LockedOut && sameDatabase(o.Database, p.Database) &&
 		(o.Backups == nil) == (p.Backups == nil) && o.Backups.Missing() == p.Backups.Missing()
 }

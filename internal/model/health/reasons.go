@@ -15,6 +15,8 @@ const (
 	NodeReady       Type = "NodeReady"
 	ServicesRunning Type = "ServicesRunning"
 	VolumesReady    Type = "VolumesReady"
+	LinksUp         Type = "LinksUp"
+	ImageCurrent    Type = "ImageCurrent"
 	HardwareMatches Type = "HardwareMatches"
 )
 
@@ -29,12 +31,24 @@ const (
 	DatabaseHealthy   Type = "DatabaseHealthy"
 	DatabaseSafe      Type = "DatabaseSafe"
 	BackupsCurrent    Type = "BackupsCurrent"
+	// AddonHealthy is also the type of an addon. Its keys are the names of the addons.
+	AddonHealthy Type = "AddonHealthy"
+)
+
+// Types of sources.
+const (
+	RepositoryReadable Type = "RepositoryReadable"
+	CommitAccepted     Type = "CommitAccepted"
+	SyncsRunning       Type = "SyncsRunning"
+	WavesProceeding    Type = "WavesProceeding"
+	FilesApplied       Type = "FilesApplied"
 )
 
 // Types are all, in the order in which they are shown.
 var Types = []Type{
-	MachineRunning, NodeReady, ServicesRunning, VolumesReady, HardwareMatches,
-	MachinesAvailable, MachinesKnown, APIReachable, ZonesBalanced, EtcdHealthy, LeadersElected, DatabaseHealthy, DatabaseSafe, BackupsCurrent,
+	MachineRunning, NodeReady, ServicesRunning, VolumesReady, LinksUp, ImageCurrent, HardwareMatches,
+	MachinesAvailable, MachinesKnown, APIReachable, ZonesBalanced, EtcdHealthy, LeadersElected, DatabaseHealthy, DatabaseSafe, BackupsCurrent, AddonHealthy,
+	RepositoryReadable, CommitAccepted, SyncsRunning, WavesProceeding, FilesApplied,
 }
 
 // Reason is why a condition has its status, for programs.
@@ -57,14 +71,19 @@ const (
 	ServiceFailing      Reason = "ServiceFailing"
 	VolumeFailed        Reason = "VolumeFailed"
 	NoDisk              Reason = "NoDisk"
+	LinkMissing         Reason = "LinkMissing"
+	LinkDown            Reason = "LinkDown"
+	OtherImage          Reason = "OtherImage"
 	OtherHardware       Reason = "OtherHardware"
 	VIPLinkMissing      Reason = "VIPLinkMissing"
 	GroupBlocked        Reason = "GroupBlocked"
 	CannotCreate        Reason = "CannotCreate"
 	UnknownMachines     Reason = "UnknownMachines"
+	UnknownNodes        Reason = "UnknownNodes"
 	APISilent           Reason = "APISilent"
 	StoreUnavailable    Reason = "StoreUnavailable"
 	ZonesUneven         Reason = "ZonesUneven"
+	RacksUneven         Reason = "RacksUneven"
 	MemberMissing       Reason = "MemberMissing"
 	MemberNotVoting     Reason = "MemberNotVoting"
 	EtcdAlarm           Reason = "EtcdAlarm"
@@ -76,6 +95,27 @@ const (
 	DatabaseCAExpiring  Reason = "DatabaseCAExpiring"
 	DatabaseAtRisk      Reason = "DatabaseAtRisk"
 	BackupsStopped      Reason = "BackupsStopped"
+	ObjectUnhealthy     Reason = "ObjectUnhealthy"
+)
+
+// Reasons of sources.
+const (
+	RepositoryUnreachable Reason = "RepositoryUnreachable"
+	CommitRefused         Reason = "CommitRefused"
+	SourcePaused          Reason = "SourcePaused"
+	SyncsMissing          Reason = "SyncsMissing"
+	WavesInvalid          Reason = "WavesInvalid"
+	WavesHalted           Reason = "WavesHalted"
+	WaveHasFailures       Reason = "WaveHasFailures"
+	WaveNeedsApproval     Reason = "WaveNeedsApproval"
+	WaveStalled           Reason = "WaveStalled"
+	FileMissing           Reason = "FileMissing"
+	FileInvalid           Reason = "FileInvalid"
+	FileRefused           Reason = "FileRefused"
+	FileNeedsApproval     Reason = "FileNeedsApproval"
+	ChangeFailed          Reason = "ChangeFailed"
+	ChangeStopped         Reason = "ChangeStopped"
+	ClusterPaused         Reason = "ClusterPaused"
 )
 
 // Rule is what follows from a reason.
@@ -100,14 +140,19 @@ var Rules = []Rule{
 	{ServiceFailing, ServicesRunning, False, cluster.NoticeMachine, false},
 	{VolumeFailed, VolumesReady, False, cluster.NoticeMachine, false},
 	{NoDisk, VolumesReady, False, cluster.NoticeMachine, false},
+	{LinkMissing, LinksUp, False, cluster.NoticeMachine, false},
+	{LinkDown, LinksUp, False, cluster.NoticeMachine, false},
+	{OtherImage, ImageCurrent, False, "", false},
 	{OtherHardware, HardwareMatches, False, cluster.NoticeMachine, false},
 	{VIPLinkMissing, HardwareMatches, False, cluster.NoticeMachine, false},
 	{GroupBlocked, MachinesAvailable, False, cluster.NoticeGroupBlocked, true},
 	{CannotCreate, MachinesAvailable, False, cluster.NoticeCannotGrow, false},
 	{UnknownMachines, MachinesKnown, False, "", false},
+	{UnknownNodes, MachinesKnown, False, "", false},
 	{APISilent, APIReachable, False, "", false},
 	{StoreUnavailable, APIReachable, Unknown, cluster.NoticeStore, false},
 	{ZonesUneven, ZonesBalanced, False, "", false},
+	{RacksUneven, ZonesBalanced, False, "", false},
 	{MemberMissing, EtcdHealthy, False, cluster.NoticeEtcdMember, false},
 	{MemberNotVoting, EtcdHealthy, False, cluster.NoticeEtcdMember, false},
 	{EtcdAlarm, EtcdHealthy, False, cluster.NoticeEtcdAlarm, true},
@@ -119,6 +164,23 @@ var Rules = []Rule{
 	{DatabaseCAExpiring, DatabaseSafe, False, cluster.NoticeDatabaseCA, true},
 	{DatabaseAtRisk, DatabaseSafe, False, cluster.NoticeDatabaseRisk, false},
 	{BackupsStopped, BackupsCurrent, False, "", false},
+	{ObjectUnhealthy, AddonHealthy, False, "", false},
+	{RepositoryUnreachable, RepositoryReadable, False, "", false},
+	{CommitRefused, CommitAccepted, False, "", false},
+	{SourcePaused, SyncsRunning, False, "", false},
+	{SyncsMissing, SyncsRunning, Unknown, "", false},
+	{WavesInvalid, WavesProceeding, False, "", false},
+	{WavesHalted, WavesProceeding, False, "", false},
+	{WaveHasFailures, WavesProceeding, False, "", false},
+	{WaveNeedsApproval, WavesProceeding, False, "", false},
+	{WaveStalled, WavesProceeding, False, "", false},
+	{FileMissing, FilesApplied, False, "", false},
+	{FileInvalid, FilesApplied, False, "", false},
+	{FileRefused, FilesApplied, False, "", false},
+	{FileNeedsApproval, FilesApplied, False, "", false},
+	{ChangeFailed, FilesApplied, False, "", false},
+	{ChangeStopped, FilesApplied, False, "", false},
+	{ClusterPaused, FilesApplied, False, "", false},
 }
 
 func (r Reason) rule() Rule {
@@ -126,6 +188,11 @@ func (r Reason) rule() Rule {
 		return Rules[i]
 	}
 	return Rule{}
+}
+
+// IsWarning reports whether the cluster works although the condition is False. People may have meant it, as with a rollback, or can do nothing.
+func (c Condition) IsWarning() bool {
+	return slices.Contains([]Reason{OtherImage, UnknownMachines, UnknownNodes, RacksUneven, DatabaseWentBack, DatabaseCAExpiring}, c.Reason)
 }
 
 // Notices returns the alerts of the conditions that have one.

@@ -29,13 +29,14 @@ type Talos struct {
 	Pool bool
 }
 
-// Faults returns what is wrong with the boot, the services and the volumes of a node, and on a pool the volumes that it has had open. A node
-// that is booting, being upgraded or shutting down proves nothing, so that what was known stays.
+// Faults returns what is wrong with the boot, the services, the links and the volumes of a node. opened are the links that it has had up, and on
+// a pool the volumes that it has had open. A node that is booting, being upgraded or shutting down proves nothing, so that what was known stays.
 func (t Talos) Faults(now time.Time) (out []live.MachineFault, opened []string) {
 	if t.Stage != "running" && (t.Stage != "booting" || t.Uptime < bootLimit) {
 		return t.Known, t.Opened
 	}
-	out = t.serviceFaults()
+	links, up := t.linkFaults()
+	out = append(t.serviceFaults(), links...)
 	for _, v := range t.Failed {
 		f := VolumeFault(t.Address, v, t.Pool)
 		if f.Kind == live.FaultNoDisk && slices.Contains(t.Opened, v.ID) {
@@ -58,7 +59,7 @@ func (t Talos) Faults(now time.Time) (out []live.MachineFault, opened []string) 
 		}
 	}
 	slices.SortStableFunc(out, func(a, b live.MachineFault) int { return cmp.Compare(a.Volume, b.Volume) })
-	return out, t.opened()
+	return out, append(t.opened(), up...)
 }
 
 // opened are the volumes of the config that are open, or have been.

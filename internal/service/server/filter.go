@@ -185,7 +185,7 @@ func (f filter) source(v sourceview.SourceView) sourceview.SourceView {
 	}
 	status.Fleet.Canary, status.Fleet.Halt = f.name(status.Fleet.Canary), f.halt(status.Fleet.Halt)
 	v.Holds, v.Waits, v.Actions = byVisible(f, v.Holds), byVisible(f, v.Waits), f.actions(v.Actions)
-	v.State = v.StateAt(time.Now())
+	v.Judge(time.Now())
 	return v
 }
 

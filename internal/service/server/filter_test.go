@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
@@ -73,12 +74,15 @@ func filterFor(t *testing.T, grants string) filter {
 }
 
 func TestStateOfASourceTellsOfNoHiddenCluster(t *testing.T) {
-	v := sourceview.SourceView{State: report.Troubled, Current: true, Status: gitops.SourceStatus{
+	v := sourceview.SourceView{Schedule: sourceview.Schedule{Checked: time.Now().Add(time.Hour)}, Status: gitops.SourceStatus{
+		Commit:   gitops.GitCommit{ID: "4be81c0"},
 		Clusters: []gitops.FollowedCluster{{Name: "shop", State: gitops.FollowApplied}, {Name: "bank", State: gitops.FollowInvalid}},
 	}}
+	v.Conclude(time.Now())
 	for name, want := range map[string]report.State{"shop": report.Syncing, "bank": report.Troubled} {
-		if got := show(filterFor(t, "{groups: [a], role: viewer, clusters: ["+name+"]}"), v).State; got != want {
-			t.Errorf("a viewer of %s sees %q, want %q", name, got, want)
+		got := show(filterFor(t, "{groups: [a], role: viewer, clusters: ["+name+"]}"), v)
+		if got.State != want || got.Conditions.AllTrue() != (want == report.Syncing) {
+			t.Errorf("a viewer of %s sees %q, want %q: %+v", name, got.State, want, got.Conditions)
 		}
 	}
 }

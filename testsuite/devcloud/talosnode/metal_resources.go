@@ -29,6 +29,10 @@ func (p *resourcePublisher) publishHardware() {
 	})
 
 	link := func(name string, spec network.LinkStatusSpec) {
+		if spec.Type == nethelpers.LinkEther { // Linux does not know the state of the loopback
+			spec.OperationalState, spec.LinkState = nethelpers.OperStateUp, true
+		}
+
 		publish(p.s, network.NewLinkStatus(network.NamespaceName, name), func(r *network.LinkStatus) { *r.TypedSpec() = spec })
 	}
 	mac := func(i int) nethelpers.HardwareAddr {

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -68,6 +69,29 @@ func TestWatchNodesReadsTalos(t *testing.T) {
 			equal(c, 30*(turn+1), len(asked))
 			time.Sleep(5 * time.Minute)
 		}
+	})
+}
+
+func TestWatchNodesJudgesImages(t *testing.T) {
+	small.run(t, "only while no change is on its way", func(c *scene) {
+		c.BootOtherTalos(w1.Node.Name, "v1.12.7")
+		time.Sleep(time.Minute)
+		behind := act(c, c.WatchNodes, watchingTalos(seen{}, w1, w2))
+		c.want(len(behind.Faults) == 1 && strings.Contains(behind.Faults[0].What, "Talos v1.12.7 instead of "+talosVersion), behind)
+
+		act(c, c.CommitLeg, c.commit(c.stage("v1.14.1", kubernetesVersion)))
+		equal(c, nil, act(c, c.WatchNodes, watchingTalos(behind, w1, w2)).Faults)
+	})
+}
+
+func TestWatchNodesFindsNodesOfNoGroup(t *testing.T) {
+	small.test(t, func(c *scene) {
+		moreNodes(live.KubeNode{Name: "laptop", Ready: true})(c)
+		in := watching(seen{})
+		act(c, c.WatchNodes, in, notYet())
+		in.Etcd = true
+		found := act(c, c.WatchNodes, in).Found
+		c.want(len(found) == 1 && found[0].Reason == health.UnknownNodes && strings.Contains(found[0].Message, "laptop"), found)
 	})
 }
 

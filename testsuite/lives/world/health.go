@@ -9,7 +9,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -28,6 +30,8 @@ func (w *World) awaitsAgent(m *machine) bool {
 func (a machineAPI) Health(ctx context.Context, bundle secrets.Value, address string) (live.NodeHealth, error) {
 	return readNode(ctx, a, bundle, address, func(m *machine) live.NodeHealth {
 		h := live.NodeHealth{BootID: m.bootID(), Stage: "booting", Uptime: time.Since(m.since), Failed: a.w.failedVolumes(m)}
+		h.System = cluster.System{Version: m.system.version, Build: m.system.build, Schematic: m.system.schematic}
+		h.Links = machineconfig.NamedLinks(m.active.provider, m.links())
 		switch {
 		case m.services == nil:
 			h.Down = []live.DownService{{ID: "kubelet", Why: "Waiting for service \"cri\" to be \"up\"", For: h.Uptime}}
@@ -67,6 +71,35 @@ func (w *World) failedVolumes(m *machine) (out []live.FailedVolume) {
 		}
 	}
 	return out
+}
+
+// links are eth0, by which a machine is reached, and those of SetLinks.
+func (m *machine) links() []live.Link {
+	first := []live.Link{{Name: "eth0", MAC: "02:00:00:00:00:01"}}
+	if m.box != nil {
+		first = m.box.hardware().Links
+	}
+	return append(first, m.otherLinks...)
+}
+
+// SetLinks gives a node links beside eth0, in place of those that it had. They carry nothing that is simulated.
+func (w *World) SetLinks(name string, links ...live.Link) {
+	w.change(func() {
+		for _, m := range w.existing() {
+			if m.Name == name {
+				m.otherLinks = links
+			}
+		}
+	})
+}
+
+// BootOtherTalos reboots a node into another version of Talos, as after talosctl upgrade or rollback.
+func (w *World) BootOtherTalos(name, version string) {
+	w.strike(name, func(m *machine) {
+		m.other = m.system
+		m.system.version = version
+		w.restart(m)
+	})
 }
 
 // HideDataDisk takes the last disk of a pool's machine away, as its death does, or a Talos that no longer detects it.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
@@ -41,6 +42,8 @@ type machine struct {
 	cutOff bool
 	// lacksLink says that its config selects a link that it no longer has. Nobody can tell that from a machine that is off.
 	lacksLink bool
+	// otherLinks are those of World.SetLinks.
+	otherLinks []live.Link
 	// lostMACs are those of its former mainboards.
 	lostMACs []string
 	// brokenKubelet is the fault of World.BreakKubelet.

@@ -49,6 +49,7 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 	case !bundle.Empty():
 		out, err = readNode(ctx, a, bundle, address, func(m *machine) live.Hardware {
 			h := m.box.hardware()
+			h.Links = m.links()
 			h.Version, h.Build, h.Schematic, h.BootID, h.Stage = m.system.version, m.system.build, m.system.schematic, m.bootID(), "running"
 			h.Volumes, h.Static = m.box.reportedVolumes(), talos.StaticAddressesOf(m.active.provider)
 			h.Failed, h.LacksVIPLink = m.box.failedVolumes(), machineconfig.LacksVIPLink(m.active.provider, h.Links)

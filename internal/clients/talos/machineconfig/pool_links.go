@@ -11,6 +11,7 @@ import (
 
 	networkpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/network"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
@@ -43,21 +44,39 @@ func MissingLink(whole secrets.Value, subnet netip.Prefix, links []live.Link, ma
 	for _, vip := range cfg.NetworkVirtualIPConfigs() {
 		shared = append(shared, configuredLink{name: vip.Link()})
 	}
-	f := linkFinder{links: links, aliases: cfg.NetworkLinkAliasConfigs(), below: map[string][]configuredLink{}}
-	for _, m := range l.members {
-		f.below[m.of] = append(f.below[m.of], m.configuredLink)
-	}
-	for _, doc := range cfg.NetworkCommonLinkConfigs() {
-		if vlan, ok := doc.(config.NetworkVLANConfig); ok {
-			f.add(doc.Name(), configuredLink{name: vlan.ParentLink()})
-		} else if _, physical := doc.(config.NetworkPhysicalLinkConfig); !physical {
-			f.add(doc.Name())
+	f := newLinkFinder(cfg, l, links)
+	return cmp.Or(f.lacks("address", addressed), f.lacks("virtual IP address", append(shared, f.shared...))), nil
+}
+
+// NamedLinks returns the state of the links that a config sets up and does not create. It leaves out those that a selector chooses by
+// anything but one MAC address.
+func NamedLinks(cfg coreconfig.Provider, links []live.Link) (out []live.NamedLink) {
+	settings := LinkSettingsOf(cfg)
+	f := newLinkFinder(cfg, settings, links)
+	isUp := func(l configuredLink) bool { return f.fault(l) == "" }
+	var needed []string
+	for _, a := range settings.Static {
+		if below := f.uncreated([]configuredLink{a.configuredLink}, nil); !isUp(a.configuredLink) && !slices.ContainsFunc(below, isUp) {
+			for _, l := range below {
+				needed = append(needed, l.id())
+			}
 		}
 	}
-	for _, d := range devicesOf(cfg) {
-		shared = append(shared, f.addDevice(d)...)
+	for _, l := range f.uncreated(slices.Concat(f.named, settings.leases), nil) {
+		known := slices.ContainsFunc(out, func(n live.NamedLink) bool { return n.Name == l.id() })
+		if id := l.id(); !known && id != "" && id != "lo" && !slices.Contains(f.off, id) {
+			out = append(out, live.NamedLink{Name: id, Fault: f.fault(l), Needed: slices.Contains(needed, id)})
+		}
 	}
-	return cmp.Or(f.lacks("address", addressed), f.lacks("virtual IP address", shared)), nil
+	return out
+}
+
+// id is the MAC address of a link with a selector, and else its name.
+func (l configuredLink) id() string {
+	if l.selector != nil {
+		return l.mac()
+	}
+	return l.name
 }
 
 // linkFinder finds the links that a config names among those of a machine, as Talos' network.LinkResolver and LinkAliasConfigController do.
@@ -67,6 +86,71 @@ type linkFinder struct {
 	aliases []config.NetworkLinkAliasConfig
 	// below has the members or the parent of each link that the config creates.
 	below map[string][]configuredLink
+	// named are set up by the config, and off are ignored or switched off. shared get a virtual IP address in the older form.
+	named, shared []configuredLink
+	off           []string
+}
+
+func newLinkFinder(cfg coreconfig.Provider, l LinkSettings, links []live.Link) linkFinder {
+	f := linkFinder{links: links, aliases: cfg.NetworkLinkAliasConfigs(), below: map[string][]configuredLink{}}
+	for _, m := range l.members {
+		f.add(m.of, m.configuredLink)
+	}
+	note := func(l configuredLink, on bool) {
+		if on {
+			f.named = append(f.named, l)
+		} else {
+			f.off = append(f.off, l.id())
+		}
+	}
+	for _, doc := range cfg.NetworkCommonLinkConfigs() {
+		note(configuredLink{name: doc.Name()}, doc.Up().ValueOr(true))
+		if vlan, ok := doc.(config.NetworkVLANConfig); ok {
+			f.add(doc.Name(), configuredLink{name: vlan.ParentLink()})
+		} else if _, physical := doc.(config.NetworkPhysicalLinkConfig); !physical {
+			f.add(doc.Name())
+		}
+	}
+	for _, d := range devicesOf(cfg) {
+		note(configuredLink{name: cmp.Or(d.Interface(), selectedLink), selector: d.Selector()}, !d.Ignore())
+		f.shared = append(f.shared, f.addDevice(d)...)
+	}
+	return f
+}
+
+// uncreated returns the links on which some links rest, and which the config does not create. above is that of missing.
+func (f linkFinder) uncreated(wanted []configuredLink, above []string) (out []configuredLink) {
+	for _, l := range wanted {
+		if below, created := f.below[l.name]; !created || l.selector != nil {
+			out = append(out, l)
+		} else if !slices.Contains(above, l.name) {
+			out = append(out, f.uncreated(below, append(slices.Clip(above), l.name))...)
+		}
+	}
+	return out
+}
+
+// fault is empty if a link that may be the one of the config is up.
+func (f linkFinder) fault(l configuredLink) live.FaultKind {
+	is := func(has live.Link) bool { return has.Name == l.name || slices.Contains(has.AltNames, l.name) }
+	if l.selector != nil || !f.has(is) { // Talos has not given the name to any
+		is = func(has live.Link) bool { return f.mayBe(has, l) }
+	}
+	switch {
+	case !f.has(is):
+		return live.FaultNoLink
+	case !f.has(func(has live.Link) bool { return is(has) && !has.Down }):
+		return live.FaultLinkDown
+	}
+	return ""
+}
+
+// mayBe reports whether a link of the machine is one of the config, or whether that cannot be decided.
+func (f linkFinder) mayBe(has live.Link, l configuredLink) bool {
+	if l.selector != nil {
+		return l.mac() == "" || has.MAC == l.mac() || hidesMAC(has)
+	}
+	return f.isNamed(has, l.name)
 }
 
 func (f linkFinder) add(name string, below ...configuredLink) {
@@ -108,11 +192,10 @@ func (f linkFinder) missing(wanted []configuredLink, above []string) (out []stri
 	for _, l := range wanted {
 		var names []string
 		switch below, created := f.below[l.name]; {
+		case f.has(func(has live.Link) bool { return f.mayBe(has, l) }):
 		case l.selector != nil:
-			if mac := l.mac(); mac != "" && !f.has(func(has live.Link) bool { return has.MAC == mac || hidesMAC(has) }) {
-				names = []string{"the link with the MAC address " + mac}
-			}
-		case slices.Contains(above, l.name), f.has(func(has live.Link) bool { return f.isNamed(has, l.name) }):
+			names = []string{"the link with the MAC address " + l.mac()}
+		case slices.Contains(above, l.name):
 		case created:
 			names = f.missing(below, append(slices.Clip(above), l.name))
 		default:

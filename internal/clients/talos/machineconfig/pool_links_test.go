@@ -9,20 +9,72 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
+const (
+	withAddress = "addresses: [{address: 10.0.0.51/24}]"
+	withOlder   = "addresses: [10.0.0.51/24]"
+	otherMAC    = "52:54:00:00:00:09"
+)
+
+func linkDocument(kind, name, fields string) string {
+	return "{apiVersion: v1alpha1, kind: " + kind + "Config, name: '" + name + "', " + fields + "}\n---\n"
+}
+
+func linkDevice(fields string) string {
+	return "{version: v1alpha1, machine: {network: {interfaces: [{" + fields + "}]}}}\n---\n"
+}
+
+func aliasDocument(name, match string) string {
+	return linkDocument("LinkAlias", name, "selector: {match: '"+match+"'}")
+}
+
+func byMAC(mac string) string { return `mac(link.permanent_addr) == "` + mac + `"` }
+
+func TestNamedLinks(t *testing.T) {
+	const address, older = withAddress, withOlder
+	doc, device, alias := linkDocument, linkDevice, aliasDocument
+	links := []live.Link{
+		{Name: "eth0", AltNames: []string{"enp1s0"}, MAC: linkMAC},
+		{Name: "eth1", AltNames: []string{"storage"}, MAC: otherMAC, Down: true},
+		{Name: "team0.7", Addresses: []netip.Prefix{netip.MustParsePrefix("10.0.0.51/24")}},
+	}
+	// want has each link with its fault, and a ! if a static address needs it.
+	for name, c := range map[string]struct{ config, want string }{
+		"none":                   {device("interface: lo, " + older), ""},
+		"another name of a link": {doc("Link", "enp1s0", address), "enp1s0"},
+		"a missing link":         {doc("Link", "ens18", address), "ens18 no-link!"},
+		"leases":                 {doc("DHCPv4", "eth1", "") + doc("DHCPv4", "eth2", ""), "eth1 link-down, eth2 no-link"},
+		"switched off":           {doc("Link", "eth1", "up: false, "+address), ""},
+		"ignored":                {device("interface: eth1, ignore: true"), ""},
+		"a bond that works":      {doc("Bond", "bond0", "links: [eth0, eth1], "+address), "eth0, eth1 link-down"},
+		"a VLAN on a dead bond": {
+			doc("Bond", "b", "links: [eth1, eth2]") + doc("VLAN", "v", "vlanID: 2, parent: b, "+address), "eth1 link-down!, eth2 no-link!",
+		},
+		"a VLAN on another's link":  {doc("VLAN", "team0.7", "vlanID: 7, parent: team0, "+address), "team0 no-link"},
+		"a bridge without ports":    {doc("Bridge", "br0", address), ""},
+		"a loop":                    {doc("Bridge", "a", "links: [b], "+address) + doc("Bridge", "b", "links: [a]"), ""},
+		"an alias":                  {alias("net0", byMAC(linkMAC)) + doc("Link", "net0", address), "net0"},
+		"an alias that Talos gave":  {alias("storage", `link.driver == "igb"`) + doc("Link", "storage", address), "storage link-down!"},
+		"an alias of a former card": {alias("net0", byMAC("52:54:00:00:00:77")) + doc("Link", "net0", address), "net0 no-link!"},
+		"a selector":                {device("deviceSelector: {hardwareAddr: '" + otherMAC + "'}, " + older), otherMAC + " link-down!"},
+		"a selector by driver":      {device("interface: bond0, bond: {deviceSelectors: [{driver: igb}]}, " + older), ""},
+	} {
+		cfg, err := ReadConfig([]byte(strings.TrimSuffix(c.config, "---\n")))
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		var got []string
+		for _, l := range NamedLinks(cfg, links) {
+			got = append(got, strings.TrimSpace(l.Name+" "+string(l.Fault))+map[bool]string{true: "!"}[l.Needed])
+		}
+		if strings.Join(got, ", ") != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 func TestMissingLink(t *testing.T) {
-	const (
-		address = "addresses: [{address: 10.0.0.51/24}]"
-		older   = "addresses: [10.0.0.51/24]"
-		other   = "52:54:00:00:00:09"
-	)
-	doc := func(kind, name, fields string) string {
-		return "{apiVersion: v1alpha1, kind: " + kind + "Config, name: '" + name + "', " + fields + "}\n---\n"
-	}
-	device := func(fields string) string {
-		return "{version: v1alpha1, machine: {network: {interfaces: [{" + fields + "}]}}}\n---\n"
-	}
-	alias := func(name, match string) string { return doc("LinkAlias", name, "selector: {match: '"+match+"'}") }
-	byMAC := func(mac string) string { return `mac(link.permanent_addr) == "` + mac + `"` }
+	const address, older, other = withAddress, withOlder, otherMAC
+	doc, device, alias := linkDocument, linkDevice, aliasDocument
 	links := []live.Link{{Name: "eth0", AltNames: []string{"enp1s0"}, MAC: linkMAC}}
 	for name, c := range map[string]struct {
 		config, want string

@@ -80,6 +80,8 @@ type Link struct {
 	MAC string `json:"mac,omitempty"`
 	// Addresses have their prefix lengths. A shared address of control planes is not among them.
 	Addresses []netip.Prefix `json:"addresses,omitempty"`
+	// Down says that it is switched off, or has no carrier.
+	Down bool `json:"-"`
 }
 
 // Disk is a block device.

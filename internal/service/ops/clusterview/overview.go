@@ -90,7 +90,9 @@ func addonsOf(rec cluster.Record, all health.Conditions) (out []Addon) {
 		if one.Pending {
 			one.Failure = rec.AddonProblems[a.Name]
 		}
-		one.Conditions = slices.DeleteFunc(all.Failing(health.AddonHealthy), func(c health.Condition) bool { return c.Key != a.Name })
+		if all.Has(health.AddonHealthy) {
+			one.Conditions = health.Conditions{all.Addon(a.Name)}.ByType()
+		}
 		out = append(out, one)
 	}
 	return out

@@ -63,7 +63,7 @@ func (c Cluster) word(out *Conclusion, s, planes api.GroupStatus, all health.Con
 		isDown := one.Node != "" && slices.ContainsFunc(down, func(p report.Problem) bool { return p.Node == one.Node })
 		switch p := report.ProblemOf(s.Group, one); {
 		case one.Status == health.True, hasOwnProblem(one), isExplained(one, s, isDown, unread):
-		case one.Status == health.Unknown || report.IsWarning(one):
+		case one.Status == health.Unknown || one.IsWarning():
 			rest = append(rest, one)
 		case one.Type == health.DatabaseHealthy || one.Type == health.DatabaseSafe:
 			if p.What += ". " + one.Impact; s.Store == "" { // otherwise nothing was asked

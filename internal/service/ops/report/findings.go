@@ -23,7 +23,7 @@ func (f *Findings) Add(group string, all health.Conditions) {
 		case c.Status == health.Unknown:
 			unknown = append(unknown, c)
 		case c.Status == health.True:
-		case IsWarning(c):
+		case c.IsWarning():
 			f.Notes = append(f.Notes, ProblemOf(group, c))
 		default:
 			f.Problems = append(f.Problems, ProblemOf(group, c))
@@ -39,9 +39,4 @@ func (f *Findings) Add(group string, all health.Conditions) {
 // ProblemOf returns a condition that is False, with its subject and its remedy.
 func ProblemOf(group string, c health.Condition) Problem {
 	return Problem{Group: group, Node: c.Node, What: c.Message, Do: c.Remedy}
-}
-
-// IsWarning reports whether a condition is no problem although it is False.
-func IsWarning(c health.Condition) bool {
-	return c.Reason == health.DatabaseWentBack || c.Reason == health.DatabaseCAExpiring || c.Reason == health.UnknownMachines
 }

@@ -1,7 +1,6 @@
 package sourceview
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,13 +9,12 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
-	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // SoakLeftText says how long a cluster still soaks.
@@ -42,7 +40,7 @@ func (v SourceView) WavesNeed(now time.Time) []report.Problem {
 	if v.Source.Waves == "" {
 		return nil
 	}
-	return append(fleetProblems(v.Source, v.Status.Fleet), v.Fleet(now).waveProblems()...)
+	return v.Fleet(now).needs(gitops.SummariseWaves(v.Status, now), now)
 }
 
 // FleetView is the fleet rollout of a source with waves, at one moment.
@@ -124,7 +122,8 @@ func (v SourceView) Fleet(now time.Time) FleetView {
 	for _, c := range v.Status.Clusters {
 		others[c.Name] = c
 	}
-	for _, w := range gitops.SummariseWaves(v.Status, now) {
+	waves := gitops.SummariseWaves(v.Status, now)
+	for _, w := range waves {
 		for _, member := range w.Clusters {
 			out.Clusters = append(out.Clusters, fleetClusterOf(others[member.Name], w.Name, member))
 			delete(others, member.Name)
@@ -137,7 +136,7 @@ func (v SourceView) Fleet(now time.Time) FleetView {
 			out.Clusters = append(out.Clusters, fleetClusterOf(c, "", gitops.WaveCluster{Stage: gitops.FleetHeld}))
 		}
 	}
-	out.Problems = slices.Concat(v.ownProblem("source "+v.Source.Name+": "), fleetProblems(v.Source, f), out.waveProblems())
+	out.Problems = append(v.ownProblem("source "+v.Source.Name+": "), out.needs(waves, now)...)
 	return out
 }
 
@@ -171,91 +170,30 @@ func (c FleetCluster) Unhealthy() bool {
 	return c.Check == gitops.CheckFails || c.Check == gitops.CheckSilent || c.Check == gitops.CheckRefused
 }
 
-// stalls reports whether it keeps its wave from finishing until somebody acts. One that fails after its change halts the source instead.
-func (c FleetCluster) stalls() bool {
-	return c.Stage == gitops.FleetStuck || c.Reason == gitops.HoldGates || c.Stage == gitops.FleetSoaking && c.Check == gitops.CheckSilent
-}
-
 // LocalMinute is a time for people.
 func LocalMinute(t time.Time) string { return t.Local().Format("2006-01-02 15:04") }
 
-// fleetProblems say why a source begins nothing at all.
-func fleetProblems(src gitops.GitSource, f gitops.Fleet) (out []report.Problem) {
-	switch {
-	case src.Waves == "":
-		return nil
-	case f.Problem != "":
-		out = append(out, report.Problem{What: "no change starts until the file of waves can be used: " + f.Problem})
-	case f.File != src.Waves:
-		out = append(out, report.Problem{What: "no worker has read the file of waves yet"})
-	}
-	if f.Halt.Active() {
-		out = append(out, HaltProblem(src.Name, f))
-	}
-	return out
-}
-
 // HaltProblem says why the waves of a source are halted, and how they go on.
 func HaltProblem(source string, f gitops.Fleet) report.Problem {
-	h, resume := f.Halt, remedy.FleetResume(source)
-	end := []report.Action{{Kind: report.ActionFleetResume, Source: source, Seen: report.Seen{Pause: &report.SeenPause{Since: h.Since, By: h.By}}}}
-	what := fmt.Sprintf("source %s is halted since %s", source, LocalMinute(h.Since))
-	switch {
-	case h.By != "": // as for a pause
-		what += (&api.PauseStatus{By: h.By, Reason: h.Reason}).String()
-	case h.Reason != "":
-		what += ": " + h.Reason
-	}
-	switch {
-	case h.By != "" || len(h.Clusters) == 0:
-		return report.Problem{
-			What: what, Do: "continue with: " + resume,
-			Actions: end,
-		}
-	case h.TryingFix:
-		mended := cmp.Or(f.Canary, h.Clusters[0])
-		return report.Problem{
-			What: what, Do: remedy.Remedy("a newer commit has changed cluster "+mended+", whose soak ends the halt; to continue without waiting: ") + resume,
-			Actions: end,
-		}
-	}
-	return report.Problem{
-		What: what, Do: "revert or fix the change in Git, in all its fields and for all clusters; or, if what is left is harmless, continue with: " + resume,
-		Actions: end,
-	}
+	seen := report.Seen{Pause: &report.SeenPause{Since: f.Halt.Since, By: f.Halt.By}}
+	return problemOf(gitops.HaltCondition(source, f), report.Action{Kind: report.ActionFleetResume, Source: source, Seen: seen})
 }
 
-// waveProblems say what the wave whose turn it is needs from an operator.
-func (v FleetView) waveProblems() (out []report.Problem) {
-	for _, w := range v.Waves {
-		if names := v.Names(func(c FleetCluster) bool {
-			return c.Wave == w.Name && c.Failure != "" && !slices.Contains(v.Halt.Clusters, c.Name)
-		}); len(names) > 0 {
-			out = append(out, report.Problem{What: phrase.Clusters(names) + " failed in wave " + w.Name, Do: afterFailure(v.Source)})
+// needs are the conditions of the waves, with their actions.
+func (v FleetView) needs(waves []gitops.WaveSummary, now time.Time) (out []report.Problem) {
+	for _, c := range gitops.WaveConditions(v.GitSource, v.Status, now) {
+		p, at := problemOf(c), slices.IndexFunc(waves, func(w gitops.WaveSummary) bool { return w.Name == c.Key })
+		switch c.Reason {
+		case health.WavesHalted:
+			p = HaltProblem(v.Source, v.Status.Fleet)
+		case health.WaveNeedsApproval:
+			p.Actions = []report.Action{{Kind: report.ActionFleetApprove, Source: v.Source, Wave: c.Key, Seen: report.Seen{Digest: waves[at].Digest}}}
+		case health.WaveStalled:
+			p.Actions = v.skipActions(waves[at].Stalling(v.Status))
 		}
-		if w.State == gitops.WaveWaiting {
-			continue
-		}
-		if w.NeedsApproval && w.State != gitops.WaveHalted {
-			out = append(out, report.Problem{
-				What:    "wave " + w.Name + " waits for an approval",
-				Do:      "approve these specs with: " + remedy.FleetApproveDigest(v.Source, w.Name, phrase.Short(w.Digest)),
-				Actions: []report.Action{{Kind: report.ActionFleetApprove, Source: v.Source, Wave: w.Name, Seen: report.Seen{Digest: w.Digest}}},
-			})
-		}
-		if names := v.Names(func(c FleetCluster) bool { return c.Wave == w.Name && c.stalls() }); len(names) > 0 {
-			out = append(out, report.Problem{
-				What:    "wave " + w.Name + " cannot finish because of " + phrase.Clusters(names),
-				Do:      "fix that, or leave a cluster out with: " + remedy.FleetSkip(v.Source, names[0]),
-				Actions: v.skipActions(names),
-			})
-		}
+		out = append(out, p)
 	}
 	return out
-}
-
-func afterFailure(source string) remedy.Remedy {
-	return "if the change is the cause, revert or fix it in Git; see: " + remedy.FleetShow(source)
 }
 
 // failedInWave returns the problem of a cluster whose gates have failed after a change. A blocked run has its own.
@@ -263,7 +201,7 @@ func failedInWave(source string, c FleetCluster) []report.Problem {
 	if c.Failure == "" || c.State == gitops.FollowApplying {
 		return nil
 	}
-	return []report.Problem{{What: "it has failed in wave " + c.Wave + ": " + c.Failure, Do: afterFailure(source)}}
+	return []report.Problem{{What: "it has failed in wave " + c.Wave + ": " + c.Failure, Do: gitops.AfterFailure(source)}}
 }
 
 // Names returns those of some of the clusters.

@@ -3,13 +3,13 @@ package sourceview
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
@@ -30,7 +30,7 @@ type Owner struct {
 	OpenRun string `json:"-"`
 	// problems say why commits do not reach the cluster.
 	problems []report.Problem
-	// commit is the short id of the one with the wanted spec; empty for a Cluster object, which an annotation approves.
+	// commit is the one with the wanted spec.
 	commit string
 }
 
@@ -79,53 +79,23 @@ func OwnerIn(f gitops.Following, rec cluster.Record, fleets Fleets) *Owner {
 
 // ownerOf has what a source knows of one file, with the problems of that.
 func ownerOf(src gitops.GitSource, c gitops.FollowedCluster) *Owner {
-	o := &Owner{File: c.File, State: c.State, Paused: src.Pauses(c.Name), Actions: SourceActions(src, c), GitSource: src, OpenRun: c.RunID}
-	_, object := cluster.Owner{Source: src.Name}.Object()
-	if !object {
-		o.commit = gitops.GitCommit{ID: c.Commit}.Short()
-	}
-	p := report.Problem{What: strings.Join(phrase.NonEmpty(c.File+" is not applied ("+string(c.State)+")", c.Message), ": ")}
-	switch c.State {
-	case gitops.FollowWaiting, gitops.FollowHeld, gitops.FollowApplying, gitops.FollowApplied, gitops.FollowDeleted:
-	case gitops.FollowMissing:
-		o.problems = []report.Problem{{
-			What: c.File + " is gone, so no commit changes the cluster", Do: "put the file back, or delete the cluster: " + remedy.Delete(c.Name),
-		}}
-	case gitops.FollowInvalid, gitops.FollowRefused:
-		if c.State == gitops.FollowInvalid && c.UID != "" {
-			p.What = "the cluster keeps its last spec until " + c.File + " is corrected: " + c.Message
+	o := &Owner{File: c.File, State: c.State, Paused: src.Pauses(c.Name), Actions: SourceActions(src, c), GitSource: src, OpenRun: c.RunID, commit: c.Commit}
+	for _, found := range gitops.FileConditions(src, c) {
+		p := problemOf(found)
+		if p.Waits = found.Reason == health.FileNeedsApproval || found.Reason == health.ClusterPaused; p.Do != "" && found.Reason != health.FileMissing {
+			p.Actions = o.Actions
 		}
-		o.problems = []report.Problem{p}
-	case gitops.FollowApproval, gitops.FollowFailed, gitops.FollowStopped:
-		if p.Waits = c.State == gitops.FollowApproval; p.Waits && !object {
-			p.What = "commit " + o.commit + " deletes " + strings.Join(c.Removes, ", ") + ", and waits for an approval"
-		}
-		if !object && !o.Paused { // the status of an object says how it goes on, and a pause comes first
-			p.Do, p.Actions = o.Continue(c.Name), o.Actions
-		}
-		o.problems = []report.Problem{p}
-	}
-	if o.Paused {
-		o.problems = append(o.problems, report.Problem{
-			What: "its sync is paused", Do: "resume it with: " + remedy.ResumeSourceCluster(src.Name, c.Name), Actions: o.Actions, Waits: true,
-		})
+		o.problems = append(o.problems, p)
 	}
 	return o
 }
 
-// Continue says how a change of the cluster goes on that has ended early; empty if its source has no say in that. Specs that people apply
-// themselves would be undone by the next commit.
+// Continue is gitops.Continue; empty for a cluster without an owner.
 func (o *Owner) Continue(name string) remedy.Remedy {
-	switch {
-	case o == nil:
-	case o.Paused || o.State == gitops.FollowStopped || o.State == gitops.FollowFailed:
-		return remedy.Remedy("correct or revert "+o.File+" in Git, or continue with the same commit: ") + remedy.ResumeSourceCluster(o.GitSource.Name, name)
-	case o.State == gitops.FollowApproval && o.commit != "":
-		return remedy.Remedy("revert "+o.File+" in Git, or approve what it deletes: ") + remedy.ApproveCommit(name, o.commit)
-	case o.State != gitops.FollowApplied && o.State != gitops.FollowMissing && o.State != gitops.FollowDeleted:
-		return "it goes on from Git; see what its source waits for: " + remedy.ShowSource(o.GitSource.Name)
+	if o == nil {
+		return ""
 	}
-	return ""
+	return gitops.Continue(o.GitSource.Name, gitops.FollowedCluster{Name: name, File: o.File, State: o.State, Commit: o.commit}, o.Paused)
 }
 
 // KnownOwner returns the source that follows a cluster; nil if there is none, it has no file for the cluster, or it cannot be read.

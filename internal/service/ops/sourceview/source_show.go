@@ -3,11 +3,10 @@ package sourceview
 
 import (
 	"context"
-	"fmt"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
@@ -17,6 +16,8 @@ type SourceView struct {
 	Source   gitops.GitSource    `json:"source"`
 	Status   gitops.SourceStatus `json:"status"`
 	Schedule Schedule            `json:"schedule"`
+	// Conditions are by type.
+	Conditions health.Conditions `json:"conditions,omitempty"`
 	// State sums all up. Current says that the source is known to read its branch, so that the states of its clusters are those of now.
 	State   report.State `json:"state,omitempty"`
 	Current bool         `json:"current,omitempty"`
@@ -29,7 +30,7 @@ type SourceView struct {
 	report.Warned
 }
 
-// Conclude sets the actions for which the source waits, and its state.
+// Conclude sets the actions for which the source waits, its conditions and its state.
 func (v *SourceView) Conclude(now time.Time) {
 	v.Actions = v.resume()
 	for _, p := range v.WavesNeed(now) {
@@ -38,8 +39,7 @@ func (v *SourceView) Conclude(now time.Time) {
 	for _, c := range v.Status.Clusters {
 		v.Actions = append(v.Actions, SourceActions(v.Source, c)...)
 	}
-	v.Current = v.Trouble() == "" && v.Status.Commit.ID != "" && !v.Schedule.overdue(now)
-	v.State = v.StateAt(now)
+	v.Judge(now)
 }
 
 // ReadHolds reads the pauses and soaks of the clusters. A record that cannot be read has none; the state of its cluster says why.
@@ -55,15 +55,14 @@ func (v *SourceView) ReadHolds(ctx context.Context, st *store.Store) {
 
 // Trouble says why a source does not follow its branch; empty if it does.
 func (v SourceView) Trouble() string {
-	switch s := v.Status; {
-	case s.Unreachable != "":
-		return fmt.Sprintf("since %s: %s", s.Since.Local().Format(time.DateTime), s.Unreachable)
-	case s.Refused != "":
-		return s.Refused
-	case v.Schedule.Paused:
-		return "paused; resume it with: " + string(remedy.ResumeSource(v.Source.Name))
+	switch all := gitops.SyncConditions(v.Source, v.Status, gitops.Syncs{Paused: v.Schedule.Paused, Unknown: v.Schedule.Unknown}); {
+	case len(all) == 0:
+		return ""
+	case all[0].Reason == health.SourcePaused:
+		return problemOf(all[0]).String()
+	default:
+		return all[0].Message
 	}
-	return v.Schedule.Unknown
 }
 
 // SourceActions are those for which a cluster of a source waits.

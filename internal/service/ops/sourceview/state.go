@@ -1,25 +1,43 @@
 package sourceview
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
 
-// StateAt derives the state from the clusters that the view has, which for some people are not all.
-func (v SourceView) StateAt(now time.Time) report.State {
-	switch {
-	case v.Status.Unreachable != "":
-		return report.Unreachable
-	case v.Status.Refused != "":
-		return report.Refused
-	case v.Schedule.Paused:
-		return report.Paused
-	case v.Status.Fleet.Halt.Active():
-		return report.Halted
-	case !v.Current:
-		return report.Unknown
+// Judge sets the conditions and what follows from them, from the clusters that the view has, which for some people are not all.
+func (v *SourceView) Judge(now time.Time) {
+	syncs := gitops.Syncs{Paused: v.Schedule.Paused, Unknown: v.Schedule.Unknown}
+	if v.Status.Commit.ID == "" || v.Schedule.overdue(now) {
+		syncs.Unknown = cmp.Or(syncs.Unknown, "no commit has been synced lately")
+	}
+	all := gitops.Conditions(v.Source, v.Status, syncs, now)
+	v.Current = len(gitops.SyncConditions(v.Source, v.Status, syncs)) == 0
+	v.Conditions, v.State = all.ByType(), v.stateOf(all, now)
+}
+
+// states are those that a reason gives a source. The first that applies counts.
+var states = []struct {
+	health.Reason
+	report.State
+}{
+	{health.RepositoryUnreachable, report.Unreachable},
+	{health.CommitRefused, report.Refused},
+	{health.SourcePaused, report.Paused},
+	{health.WavesHalted, report.Halted},
+	{health.SyncsMissing, report.Unknown},
+}
+
+func (v SourceView) stateOf(all health.Conditions, now time.Time) report.State {
+	for _, s := range states {
+		if slices.ContainsFunc(all, func(c health.Condition) bool { return c.Reason == s.Reason }) {
+			return s.State
+		}
 	}
 	if state := report.StateOf(slices.Concat(v.WavesNeed(now), v.FileProblems())); state != "" {
 		return state
@@ -28,6 +46,10 @@ func (v SourceView) StateAt(now time.Time) report.State {
 		return report.RollingOut
 	}
 	return report.Syncing
+}
+
+func problemOf(c health.Condition, actions ...report.Action) report.Problem {
+	return report.Problem{What: c.Message, Do: c.Remedy, Actions: actions}
 }
 
 // Problems are those of the source itself, of its waves and of its files. fleet is nil for a source without waves.

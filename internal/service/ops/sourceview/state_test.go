@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
 
@@ -18,17 +19,19 @@ func TestStateOfASource(t *testing.T) {
 		change  func(*SourceView)
 		want    report.State
 		current bool
+		// reason is that of the only condition that is not True.
+		reason health.Reason
 	}{
-		"all is applied":        {file(gitops.FollowApplied), report.Syncing, true},
-		"a file is invalid":     {file(gitops.FollowInvalid), report.Troubled, true},
-		"a file is gone":        {file(gitops.FollowMissing), report.Troubled, true},
-		"a file deletes":        {file(gitops.FollowApproval), report.Waiting, true},
-		"a cluster is paused":   {func(v *SourceView) { v.Source.Paused = []string{"demo"} }, report.Waiting, true},
-		"a rollout runs":        {func(v *SourceView) { v.Status.Fleet.Since = now }, report.RollingOut, true},
-		"Git does not answer":   {func(v *SourceView) { v.Status.Unreachable = "no route" }, report.Unreachable, false},
-		"the commit is refused": {func(v *SourceView) { v.Status.Refused = "not signed" }, report.Refused, false},
-		"it is paused":          {func(v *SourceView) { v.Schedule.Paused = true }, report.Paused, false},
-		"syncs were missed":     {func(v *SourceView) { v.Schedule.Checked = now.Add(-time.Hour) }, report.Unknown, false},
+		"all is applied":        {file(gitops.FollowApplied), report.Syncing, true, ""},
+		"a file is invalid":     {file(gitops.FollowInvalid), report.Troubled, true, health.FileInvalid},
+		"a file is gone":        {file(gitops.FollowMissing), report.Troubled, true, health.FileMissing},
+		"a file deletes":        {file(gitops.FollowApproval), report.Waiting, true, health.FileNeedsApproval},
+		"a cluster is paused":   {func(v *SourceView) { v.Source.Paused = []string{"demo"} }, report.Waiting, true, health.ClusterPaused},
+		"a rollout runs":        {func(v *SourceView) { v.Status.Fleet.Since = now }, report.RollingOut, true, ""},
+		"Git does not answer":   {func(v *SourceView) { v.Status.Unreachable = "no route" }, report.Unreachable, false, health.RepositoryUnreachable},
+		"the commit is refused": {func(v *SourceView) { v.Status.Refused = "not signed" }, report.Refused, false, health.CommitRefused},
+		"it is paused":          {func(v *SourceView) { v.Schedule.Paused = true }, report.Paused, false, health.SourcePaused},
+		"syncs were missed":     {func(v *SourceView) { v.Schedule.Checked = now.Add(-time.Hour) }, report.Unknown, false, health.SyncsMissing},
 	} {
 		v := SourceView{
 			Source: gitops.GitSource{Name: "fleet"}, Schedule: Schedule{Checked: now, Every: cluster.Duration(time.Minute)},
@@ -39,6 +42,15 @@ func TestStateOfASource(t *testing.T) {
 		tc.change(&v)
 		if v.Conclude(now); v.State != tc.want || v.Current != tc.current {
 			t.Errorf("%s: it is %q and current: %t, want %q and %t", name, v.State, v.Current, tc.want, tc.current)
+		}
+		var reasons health.Reason
+		for _, c := range v.Conditions {
+			if c.Status != health.True {
+				reasons += c.Reason
+			}
+		}
+		if reasons != tc.reason || len(v.Conditions) != 4 {
+			t.Errorf("%s: want only %q, not %+v", name, tc.reason, v.Conditions)
 		}
 		for _, p := range v.FileProblems() {
 			if p.Cluster != "demo" {

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 	"github.com/ichor-project/ichor/internal/people/audit"
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
@@ -121,6 +122,7 @@ func (p Cluster) view() *view {
 		b.Stored = append(b.Stored, backupRow{stored, backupBadge(stored)})
 	}
 	for _, a := range s.Addons {
+		a.Conditions = slices.DeleteFunc(slices.Clone(a.Conditions), func(c health.Condition) bool { return c.Status != health.False })
 		row := addonRow{a, badge{toneDone, "Installed"}}
 		if a.Failure != "" {
 			row.Badge = badge{toneBad, "Failed"}
