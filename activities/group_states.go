@@ -2,10 +2,12 @@ package activities
 
 import (
 	"context"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 )
 
 // GroupStates reads the state of node groups.
@@ -33,6 +35,8 @@ type GroupState struct {
 	// Database is known to the control planes' group of a cluster with kine. APISilent says of such a cluster that its API does not answer.
 	Database  live.DatabaseHealth `json:"database,omitzero"`
 	APISilent bool                `json:"apiSilent,omitempty"`
+	// Observed is only read by activities.
+	Observed health.Observations `json:"-"`
 }
 
 // GroupMember is a machine of a node group. Its fields are those of api.MemberStatus.
@@ -57,6 +61,7 @@ type GroupMember struct {
 	Leased  string `json:"leased,omitempty"`
 	// Lost says that the cloud does not have the machine of a control plane any more.
 	Lost bool `json:"lost,omitempty"`
-	// CloudID is only read by activities.
-	CloudID string `json:"-"`
+	// CloudID and Accepted are only read by activities.
+	CloudID  string    `json:"-"`
+	Accepted time.Time `json:"-"`
 }

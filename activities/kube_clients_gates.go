@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
+	"github.com/ichor-project/ichor/internal/model/health"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -41,9 +42,10 @@ func (k *KubeClients) AskGates(ctx context.Context, of cluster.Ref, gates []clus
 	all := append([]cluster.Gate{{}}, gates...)
 	verdicts := make([]cluster.GateVerdict, len(all))
 	var nodes []live.KubeNode
+	var faults []cluster.NodeFault
 	_ = attempt.Each(all, func(i int, g cluster.Gate) error { // it returns only the errors of this function
 		if i == 0 {
-			nodes, err = k.nodesHold(ctx, api, rec)
+			nodes, faults, err = k.nodesHold(ctx, api, rec)
 			verdicts[i] = verdictOf(ctx, g, err)
 		} else {
 			verdicts[i] = verdictOf(ctx, g, k.GateHolds(ctx, api, of, g))
@@ -53,7 +55,7 @@ func (k *KubeClients) AskGates(ctx context.Context, of cluster.Ref, gates []clus
 	out := slices.MaxFunc(verdicts, func(a, b cluster.GateVerdict) int {
 		return slices.Index(gravity, a.State) - slices.Index(gravity, b.State)
 	})
-	out.Nodes = groupsOfNodes(rec, nodes)
+	out.Nodes, out.Faults = groupsOfNodes(rec, nodes), faults
 	out.Groups = strings.Join(slices.Compact(slices.Sorted(maps.Values(out.Nodes))), " ")
 	return out
 }
@@ -89,16 +91,16 @@ func verdictText(text string) string {
 	return fault.Clip(strings.Join(strings.Fields(text), " "), verdictSize)
 }
 
-// nodesHold is the built-in gate, and returns the nodes that it has seen. Errors: NotYet when it does not hold; RateLimited, Unavailable.
-func (k *KubeClients) nodesHold(ctx context.Context, api KubeAPI, rec cluster.Record) ([]live.KubeNode, error) {
+// nodesHold is the built-in gate, and returns the nodes and the faults that it has seen. Errors: NotYet when it does not hold; RateLimited, Unavailable.
+func (k *KubeClients) nodesHold(ctx context.Context, api KubeAPI, rec cluster.Record) ([]live.KubeNode, []cluster.NodeFault, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodesTimeout)
 	defer cancel()
 	nodes, err := api.Nodes(ctx)
 	if fault.Is(err, fault.RateLimited) {
-		return nil, err
+		return nil, nil, err
 	}
 	if err != nil {
-		return nil, fault.New(fault.NotYet, "", "%v", err)
+		return nil, nil, fault.New(fault.NotYet, "", "%v", err)
 	}
 	lost := slices.DeleteFunc(slices.Clone(nodes), func(n live.KubeNode) bool { return n.Ready || n.Joining || isLeaving(n) })
 	switch {
@@ -107,15 +109,16 @@ func (k *KubeClients) nodesHold(ctx context.Context, api KubeAPI, rec cluster.Re
 		if len(lost) > 1 {
 			others = fmt.Sprintf(" (and %d more)", len(lost)-1)
 		}
-		return nodes, fault.New(fault.NotYet, "", "node %s%s is not Ready: %s", lost[0].Name, others, lost[0].Reason)
+		return nodes, nil, fault.New(fault.NotYet, "", "node %s%s is not Ready: %s", lost[0].Name, others, lost[0].Reason)
 	case !slices.ContainsFunc(nodes, func(n live.KubeNode) bool { return n.Ready }):
-		return nodes, fault.New(fault.NotYet, "", "no node is Ready")
+		return nodes, nil, fault.New(fault.NotYet, "", "no node is Ready")
 	}
-	return nodes, k.groupsHold(ctx, rec, nodes)
+	faults, err := k.groupsHold(ctx, rec, nodes)
+	return nodes, faults, err
 }
 
 // groupsHold looks for nodes that are missing. Without the workflows of groups, as after the loss of Temporal, only their sum is known.
-func (k *KubeClients) groupsHold(ctx context.Context, rec cluster.Record, nodes []live.KubeNode) error {
+func (k *KubeClients) groupsHold(ctx context.Context, rec cluster.Record, nodes []live.KubeNode) (faults []cluster.NodeFault, _ error) {
 	ready, sum := map[string]bool{}, 0
 	for _, n := range nodes {
 		if n.Ready {
@@ -130,16 +133,17 @@ func (k *KubeClients) groupsHold(ctx context.Context, rec cluster.Record, nodes 
 		switch state, err := k.Groups.GroupState(ctx, rec.Ref, g.Name); {
 		case err == nil:
 			if err := groupHolds(g, state, ready); err != nil {
-				return err
+				return nil, err
 			}
+			faults = append(faults, health.NodeFaults(g.Name, state.Observed)...)
 		case !fault.Is(err, fault.NotFound):
 			unanswered = fault.New(fault.Unavailable, "", "%v", err)
 		}
 	}
 	if len(ready) < sum {
-		return fault.New(fault.NotYet, "", "%d of at least %d nodes are Ready", len(ready), sum)
+		return nil, fault.New(fault.NotYet, "", "%d of at least %d nodes are Ready", len(ready), sum)
 	}
-	return unanswered
+	return faults, unanswered
 }
 
 // memberFailed is api.MemberFailed.

@@ -185,7 +185,7 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 		}
 	}
 	out := activities.GroupState{Blocked: s.Blocked, Ending: s.Ending, Database: s.Database, APISilent: s.Database.Address != "" && s.APISilent()}
-	if s.Failure != nil {
+	if out.Observed = s.Observations; s.Failure != nil {
 		out.Failure, out.Kind, out.Machine = s.Failure.Message, s.Failure.Kind, s.Failure.Machine
 	}
 	if s.Paused != nil {
@@ -206,7 +206,7 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 			ID: m.ID, Name: m.Name, Role: m.Role, Phase: string(m.Phase), Address: m.Address, Private: m.Private, Surge: m.Surge, Kept: m.Kept,
 			CreatedWith: m.CreatedWith, CloudID: m.CloudID,
 			Overdue: m.Overdue, Note: m.Note, Stopped: m.CloudState == cloud.MachineStopped, Leased: holder, Survivor: m.Survivor,
-			Adopted: m.Adopted, Lost: m.Lost,
+			Adopted: m.Adopted, Lost: m.Lost, Accepted: m.Accepted,
 		})
 	}
 	slices.SortFunc(out.Members, func(a, b activities.GroupMember) int { return cmp.Compare(a.Name, b.Name) })

@@ -17,13 +17,14 @@ var checkResults = map[cluster.GateState]gitops.CheckResult{
 	cluster.GatesHold: gitops.CheckHolds, cluster.GatesFail: gitops.CheckFails, cluster.GatesRefused: gitops.CheckRefused,
 }
 
-// askGates checks a cluster once: its gates, its addons, and how much of its change reaches its nodes.
+// askGates checks a cluster once: its gates, its nodes and addons, and how much of its change reaches its nodes.
 func (f waveFollower) askGates(ctx context.Context) gitops.RolloutCheck {
 	v := f.Gates(ctx, f.rec.Ref, f.fleet.Waves.Gates)
 	check := gitops.RolloutCheck{At: f.Now().UTC(), Result: cmp.Or(checkResults[v.State], gitops.CheckSilent), Detail: v.Message}
 	if v.Groups == "" && check.Result != gitops.CheckHolds { // the Kubernetes API has not answered
 		return check
 	}
+	gitops.JudgeNodes(&f.c.Rollout, &check, v.Faults)
 	target := gitops.ChangeTarget{Nodes: v.Nodes}
 	if len(f.rec.Spec.Addons) > 0 {
 		addons := f.Addons(ctx, f.rec)

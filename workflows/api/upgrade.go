@@ -117,6 +117,8 @@ type UpgradeState struct {
 	Reconnected []string `json:"reconnected,omitempty"`
 	// Unreachable are the names of nodes that did not answer before a change that needs none of them.
 	Unreachable []string `json:"unreachable,omitempty"`
+	// Baselines say how the nodes that have passed their turn were before it.
+	Baselines []cluster.NodeBaseline `json:"baselines,omitempty"`
 }
 
 // PauseOf returns a recorded pause as a run has it.
@@ -299,6 +301,8 @@ type NodeUpgradeInput struct {
 	Lose live.LossConsent `json:"lose,omitempty"`
 	// Relaxed is set in a corrective change.
 	Relaxed RelaxedChecks `json:"damage,omitzero"`
+	// Turn is the kind of the operation.
+	Turn cluster.TurnKind `json:"turn,omitempty"`
 }
 
 // RelaxedChecks says which checks cannot hold for a node that is broken by the change which is being taken back.
@@ -340,6 +344,8 @@ type NodeUpgradeResult struct {
 	Note    string   `json:"note,omitempty"`
 	// Working are the DaemonSets that worked on the node before the work failed. The next attempt waits for them.
 	Working []string `json:"working,omitempty"`
+	// Passed has the baseline of the node, or of its replacement, if that was seen to be no worse.
+	Passed []cluster.NodeBaseline `json:"passed,omitempty"`
 }
 
 // Lease keeps a group from deleting or replacing a member while a workflow works on its node.

@@ -188,6 +188,9 @@ func (m *membership) change(ctx workflow.Context, step string) error {
 		}
 		next, id := plan.NextControlPlane(all, want)
 		replaces := next == plan.RemoveControlPlane || next == plan.AddControlPlane && len(all) >= want
+		if err := awaitEarlierTurns(ctx, m.scope, all, step != stepGrow && replaces); err != nil {
+			return err
+		}
 		if next == plan.ControlPlanesDone || replaces && step == stepGrow {
 			return m.awaitLoadBalancer(ctx, staying(all, want))
 		}

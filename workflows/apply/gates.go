@@ -34,3 +34,10 @@ func (g *gates) wait(ctx workflow.Context, which []upgradeplan.Gate) error {
 	in := kubeact.GatesInput{Ref: g.Book.Ref(), Gates: which, Stable: upgrade.StableTime(*g.Strategy)}
 	return runbook.Do(ctx, &g.Book.Caller, g.Book.Waiting(stepGates, g.Book.Timing().Joined+runbook.ForStable(in.Stable)), runbook.A.Kube.WaitGates, in)
 }
+
+// comparesNodes reports whether nodes have to be as good as before the change. Drift correction disturbs none.
+func (c *change) comparesNodes(ctx workflow.Context) bool {
+	return c.HasTurns(ctx) && !c.planner.driftOnly
+}
+
+func (g *gates) awaitNoWorse(ctx workflow.Context) error { return g.control.AwaitNoWorse(ctx, nil) }

@@ -74,6 +74,7 @@ func order(a *application, c *change) phases {
 		{in: concluding, step: stepGates, when: c.gates.needFix, do: c.gates.awaitAll},
 		{in: concluding, do: c.sizes.reduce}, // the last change, so that no other waits for its drains
 		{in: concluding, when: c.addons.areUnverified, do: c.addons.verify},
+		{in: concluding, when: c.comparesNodes, do: c.gates.awaitNoWorse},
 
 		{in: restoring, do: a.correctNodes}, // labels and taints; if asked, also all manifests, Secrets and addons
 

@@ -98,14 +98,32 @@ func (p *replacement) runbook(ctx workflow.Context) error {
 	if p.group == cluster.ControlPlaneGroup {
 		replace = p.replaceControlPlane
 	}
-	if err := replace(ctx); err != nil {
+	if err := p.inTurn(ctx, replace); err != nil {
 		return err
 	}
 	p.warnOfFaults(ctx)
 	return nil
 }
 
-// warnOfFaults adds to the result which volumes the new node of a pool cannot use. The replacement is done all the same.
+// inTurn runs the replacement, and waits until the new node is no worse than the old one. Any node is better than one that is down.
+func (p *replacement) inTurn(ctx workflow.Context, replace func(workflow.Context) error) error {
+	old, _ := p.FindMember(p.old.MachineID)
+	if !p.isMember || !old.Ready() {
+		return replace(ctx)
+	}
+	turn, err := p.BeginTurn(ctx, p.Ref(), runbook.TargetOf(old), cluster.TurnOfChange)
+	if err != nil {
+		return err
+	}
+	turn.Replaces(ctx)
+	if err := replace(ctx); err != nil || turn.Silent || p.result.By == "" {
+		return err
+	}
+	turn.Baseline.Successor = p.result.By
+	return p.RetryWhenResumed(ctx, "the new node is worse than "+p.old.Name, turn.Await)
+}
+
+// warnOfFaults adds to the result which volumes the new node of a pool cannot use, if that has not blocked the replacement.
 func (p *replacement) warnOfFaults(ctx workflow.Context) {
 	if p.result.By == "" || !catalog.Of(p.record.Spec.Cloud).Resets {
 		return

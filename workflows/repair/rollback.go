@@ -98,7 +98,7 @@ func (b *rollback) bootOther(ctx workflow.Context) error {
 	out, err := upgrade.RunNode(ctx, &b.Caller, b.Disruption(plan.ForCommand), b.working, api.NodeUpgradeInput{
 		Ref: b.Ref(), Target: b.target, Work: api.WorkRollback, Stage: b.recordedStage(), Seen: b.result.From, OtherSlot: b.in.OtherSlot,
 		ControlPlanes: b.controlPlanes().Targets(),
-		Strategy:      strategy, CloudContext: b.CloudContext, Roll: workflow.GetInfo(ctx).WorkflowExecution.ID,
+		Strategy:      strategy, CloudContext: b.CloudContext, Roll: workflow.GetInfo(ctx).WorkflowExecution.ID, Turn: cluster.TurnOfRevert,
 	})
 	b.working, b.Blocked = "", ""
 	switch {

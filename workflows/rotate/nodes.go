@@ -169,11 +169,18 @@ func (r *rotation) awaitBooting(ctx workflow.Context, s rotationplan.RotationSte
 }
 
 // node gives one node the recorded config unless it has it, and proves that it took effect. When the node does not answer, an operator decides,
-// unless its group removes the machine.
+// unless its group removes the machine. So it is when the node is worse than before.
 func (r *rotation) node(ctx workflow.Context, s rotationplan.RotationStep, planes []wire.UpgradeTarget, t wire.UpgradeTarget) error {
+	turn, err := r.BeginTurn(ctx, r.Ref(), t, cluster.TurnOfRotation)
+	if err != nil {
+		return err
+	}
 	return r.RetryWhenResumed(ctx, t.Node.Name, func(ctx workflow.Context) error {
 		x := r.pauses.disruption()
 		err := x.Run(ctx, func() error { return r.change(ctx, x, s, planes, t) })
+		if err == nil {
+			err = turn.Await(ctx)
+		}
 		if err == nil || ctx.Err() != nil || t.Role == cluster.RoleControlPlane {
 			return err
 		}

@@ -53,6 +53,9 @@ func (n *nodeUpgrade) leaseAndRun(ctx workflow.Context) error {
 		}
 	}
 	if err == nil {
+		n.turn, err = n.BeginTurn(ctx, n.in.Ref, n.in.Target, n.in.Turn)
+	}
+	if err == nil {
 		err = n.runbook(ctx)
 	}
 	return err
@@ -203,6 +206,7 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 		Ref: n.in.Ref, Group: n.in.Target.Group, Machine: n.in.Target.Node.MachineID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 		Drain: n.in.Strategy.DrainOverride(n.in.Stage.Spec, n.in.Target.Group), ResetsDrain: true, Lose: n.in.Lose,
 	}
+	n.turn.Replaces(ctx)
 	if err := n.step(ctx, "request a new machine", func(ctx workflow.Context) error {
 		if n.in.InPlace {
 			source, err := runbook.PrepareReplacement(ctx, &n.Caller, n.in.Ref, n.in.Target.Group, n.in.Target.Node)
@@ -222,6 +226,7 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 		return err
 	}
 	n.note = "a new machine was requested; the group continues the replacement"
+	n.turn.Baseline.Successor, n.disturbed = n.replacement, true
 	in.Pausable = true
 	limit := n.Timing().Joined + DrainLimit(n.in.Strategy, n.Timing())
 	if in.InPlace {
@@ -314,7 +319,11 @@ func (n *leasedNode) controlPlane() bool { return n.in.Target.Role == cluster.Ro
 func (n *nodeUpgrade) result(err error) (api.NodeUpgradeResult, error) {
 	switch {
 	case err == nil:
-		return api.NodeUpgradeResult{Done: true, By: n.replacement, Note: n.drainNote}, nil
+		out := api.NodeUpgradeResult{Done: true, By: n.replacement, Note: n.drainNote}
+		if n.turn.Passed && n.turn.Baseline.Replaced.IsZero() {
+			out.Passed = []cluster.NodeBaseline{n.turn.Baseline}
+		}
+		return out, nil
 	case n.notMember, n.departure.Left():
 		return api.NodeUpgradeResult{Gone: true, Note: "it is no longer a member of its group"}, nil
 	case temporal.IsCanceledError(err):

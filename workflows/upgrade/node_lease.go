@@ -134,10 +134,15 @@ func (n *leasedNode) reportBlocked(ctx workflow.Context) {
 	_ = workflow.SignalExternalWorkflow(detached, n.in.Roll, "", api.SignalNode, report).Get(detached, nil)
 }
 
-// release uncordons the node and returns its lease, also after a failure.
+// release uncordons the node and returns its lease, also after a failure. It leaves the comparison of its conditions to a later run.
 func (n *nodeUpgrade) release(ctx workflow.Context) {
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
+	if n.disturbed && !n.departure.Left() {
+		if err := n.WithGrace(detached, n.turn.Postpone); err != nil {
+			n.note += "; its conditions from before could not be recorded: " + runbook.MessageOf(err)
+		}
+	}
 	if n.cordoned {
 		err := n.WithGrace(detached, func(ctx workflow.Context) error {
 			return runbook.Do(ctx, &n.Caller, n.Waiting("uncordon "+n.name(), n.Timing().Bootstrap), runbook.A.Kube.ReleaseNode, n.work())

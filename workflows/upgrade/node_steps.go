@@ -32,6 +32,9 @@ type nodeSteps struct {
 	keepsAPI bool
 	// booted is the node as waitBooted has last seen it.
 	booted upgradeplan.UpgradeNode
+	// turn has its conditions from before the work, and disturbed says that the work may have had an effect on them.
+	turn      runbook.Turn
+	disturbed bool
 }
 
 // observe reads what the node runs now, since it may have changed after the plan was made. The
@@ -195,11 +198,13 @@ func (n *nodeSteps) drainOptions() cluster.DrainOptions {
 }
 
 func (n *nodeSteps) reboot(ctx workflow.Context) error {
+	n.disturbed = true
 	return runbook.DoDisruptive(ctx, n.disruption(), n.Waiting("reboot "+n.name(), n.Timing().Joined), runbook.A.Talos.RebootNode,
 		talosact.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Mode: live.RebootDefault})
 }
 
 func (n *nodeSteps) bootOtherSlot(ctx workflow.Context) error {
+	n.disturbed = true
 	return runbook.DoDisruptive(ctx, n.disruption(), n.Waiting("roll back "+n.name(), n.Timing().Joined), runbook.A.Talos.RollbackNode,
 		talosact.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID})
 }
@@ -227,19 +232,24 @@ func (n *nodeSteps) applyStep(ctx workflow.Context, undrained bool) (out talosac
 	err = n.step(ctx, name, func(ctx workflow.Context) (err error) {
 		out, err = runbook.CallDisruptive(ctx, n.disruption(), n.Waiting(name+" of "+n.name(), n.Timing().Bootstrap), runbook.A.Talos.ApplyMachineConfig,
 			talosact.ApplyConfigInput{NodeWorkInput: n.work(), Stage: &n.in.Stage, Components: n.in.Components, Undrained: undrained})
+		n.disturbed = n.disturbed || !out.NeedsReboot
 		return err
 	})
 	return out, err
 }
 
 // healthGates waits for the gates of the strategy and, unless the node was replaced, until all that it has
-// served before works again.
+// served before works again. Then none of its conditions may be worse than before, unless it needs others that are still broken.
 func (n *nodeSteps) healthGates(ctx workflow.Context) error {
 	in := kubeact.GatesInput{Ref: n.in.Ref, Gates: n.in.Strategy.Gates, Stable: n.stableTime()}
 	if n.in.Work != api.WorkReplace {
 		in.Node, in.Target, in.Working = n.name(), n.in.Target, n.in.Seen.Working
 	}
-	return n.withRetries(ctx, "health gates", func(ctx workflow.Context) error {
+	err := n.withRetries(ctx, "health gates", func(ctx workflow.Context) error {
 		return runbook.Do(ctx, &n.Caller, n.Waiting("health gates", n.Timing().Joined+runbook.ForStable(in.Stable)), runbook.A.Kube.WaitGates, in)
 	})
+	if err != nil || n.in.Relaxed.More {
+		return err
+	}
+	return n.withRetries(ctx, "worse than before", n.turn.Await)
 }

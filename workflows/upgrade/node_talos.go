@@ -140,6 +140,7 @@ func (t talosUpgrade) install(ctx workflow.Context, bootID string) (found live.I
 }
 
 func (t talosUpgrade) upgradeWhole(ctx workflow.Context) error {
+	t.disturbed = true
 	return runbook.DoDisruptive(ctx, t.disruption(), t.Waiting("upgrade "+t.name(), t.Timing().Joined), runbook.A.Talos.UpgradeTalosWhole,
 		talosact.WholeUpgradeInput{NodeWorkInput: t.work(), Image: t.image, BootID: t.in.Seen.BootID})
 }

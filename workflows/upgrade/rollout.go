@@ -128,6 +128,7 @@ func (r *rollout) outdated(stage upgradeplan.Stage, work api.NodeWork, seen []up
 			return slices.Contains(r.State.Skipped, n.Machine) || slices.Contains(r.State.Lagging, n.Machine) || !needsWork(n, stage, work)
 		})
 	items := upgradeplan.RolloutOrder(stage, need, *r.Strategy)
+	worseFirst(items, r.Cluster.Resolved.Record.NodeBaselines)
 	if r.State.Fix != "" {
 		upgradeplan.BrokenFirst(items, need)
 	}
@@ -164,7 +165,7 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 	defer cancel()
 	pulls, endPulls := workflow.WithCancel(ctx)
 	defer endPulls()
-	for {
+	for rested := true; ; { // no node has been watched for a while
 		r.PlanProgress.changed = false // later changes are handled in the next iteration
 		r.skipReplaced()
 		d := r.next(ctx)
@@ -186,6 +187,12 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 			continue
 		case r.newRunDue(ctx) && running == 0:
 			return r.control.continueAsNew(ctx)
+		case rested && len(d.Start) > 0 && !r.State.Paused:
+			if err := r.awaitEarlier(ctx); err != nil {
+				return err
+			}
+			rested = false
+			continue
 		case !r.State.Paused && !r.newRunDue(ctx):
 			unrecorded := r.record != nil
 			if err := r.beginNodes(ctx, d.Start, want, work); err != nil || unrecorded && r.record == nil {
@@ -193,6 +200,7 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 			}
 			r.pullAhead(pulls, want, work)
 		}
+		rested = r.PlanProgress.running() == 0 && (rested || r.State.Paused || !d.Wait.IsZero())
 		r.control.showWait(ctx, d.Reason, d.Wait)
 		if err := r.control.whileIdle(ctx, func() error { return r.sleepUntil(ctx, detached, d.Wait) }); err != nil {
 			return err
@@ -300,7 +308,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 			Ref: r.Book.Ref(), Target: targets[at], Work: does, Stage: want, Seen: n.observed, ControlPlanes: r.Cluster.ControlPlanes(),
 			Strategy: *r.Strategy, CloudContext: r.Book.CloudContext, Roll: cluster.LifecycleID(r.Book.Ref().Name),
 			Components: upgradeplan.ComponentVersions(n.observed, string(work), want.Pinned.KubernetesVersion), Last: r.isLastControlPlane(n),
-			InPlace: work == api.WorkReplace && slices.Contains(r.Cluster.Resolved.InPlace, n.Group), Lose: r.Cluster.Lose,
+			InPlace: work == api.WorkReplace && slices.Contains(r.Cluster.Resolved.InPlace, n.Group), Lose: r.Cluster.Lose, Turn: r.TurnKind(),
 		})
 	}
 	return nil
@@ -339,6 +347,7 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 		default:
 			n.State, n.Note = upgradeplan.RolloutDone, out.Note
 			r.Warnings.AddDrain(n.Name, out.Note)
+			r.keepBaselines(out.Passed...)
 			r.upgraded(n, runbook.CurrentName(r.Book, out.By))
 			*r.advanced = noteFinished(r.State, r.stage, r.PlanProgress.work, n.Machine) || *r.advanced
 		}

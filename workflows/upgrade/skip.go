@@ -25,7 +25,7 @@ func (s skipper) validate(name string) error {
 	if n := s.PlanProgress.findNode(name); n != nil {
 		switch n.State {
 		case upgradeplan.RolloutDone:
-			if s.PlanProgress.isLastWork() {
+			if s.PlanProgress.isLastWork() && !s.PlanProgress.worse {
 				return runbook.Fail(fault.Conflict, "%s is already upgraded", n.Name)
 			}
 		case upgradeplan.RolloutSkipped:

@@ -37,7 +37,7 @@ func (Machines) Health(ctx context.Context, bundle secrets.Value, address string
 		if out.Down, err = downServices(ctx, n.system, booted.Add(out.Uptime)); err != nil {
 			return out, err
 		}
-		if err = volumeStates(ctx, n.system, &out); err != nil {
+		if err = volumeStates(ctx, n.system, booted.Add(out.Uptime), &out); err != nil {
 			return out, err
 		}
 		if out.System, err = runningSystem(ctx, n.system); err != nil {
@@ -126,14 +126,14 @@ func downService(s *machine.ServiceInfo, now time.Time) (live.DownService, bool)
 	return live.DownService{ID: machineText(s.GetId()), Why: oneLine(why), For: now.Sub(at(first))}, true
 }
 
-func volumeStates(ctx context.Context, n *system, out *live.NodeHealth) error {
+func volumeStates(ctx context.Context, n *system, now time.Time, out *live.NodeHealth) error {
 	const op = "read the volumes"
 	states, err := listResources[*block.VolumeStatus](ctx, n, op)
 	if states = slices.DeleteFunc(states, func(s *block.VolumeStatus) bool { return !isOwnVolume(s.Metadata().ID()) }); err != nil || len(states) == 0 {
 		return err
 	}
 	found, err := listResources[*block.DiscoveredVolume](ctx, n, op)
-	out.Failed = failedVolumes(states, found)
+	out.Failed = append(failedVolumes(states, found), stuckVolumes(states, now, out.Uptime)...)
 	for _, s := range states {
 		switch id := machineText(s.Metadata().ID()); {
 		case slices.ContainsFunc(out.Failed, func(v live.FailedVolume) bool { return v.ID == id }):

@@ -55,3 +55,32 @@ func TestReadyVolumeWithoutItsDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestVolumesThatNeverFail(t *testing.T) {
+	in := func(id string, phase block.VolumePhase) []*block.VolumeStatus {
+		volume := block.NewVolumeStatus(block.NamespaceName, id)
+		volume.TypedSpec().Phase = phase
+		volume.Metadata().SetUpdated(time.Unix(0, 0))
+		return []*block.VolumeStatus{volume}
+	}
+	if got := failedVolumes(in("e-data", block.VolumePhaseMissing), nil); len(got) != 1 || got[0].Located {
+		t.Errorf("an existing volume without its partition: %+v", got)
+	}
+	if got := failedVolumes(in("IMAGECACHE", block.VolumePhaseMissing), nil); len(got) > 0 {
+		t.Errorf("a volume of Talos: %+v", got)
+	}
+	for name, tc := range map[string]struct {
+		phase         block.VolumePhase
+		since, uptime time.Duration
+		stuck         int
+	}{
+		"it keeps waiting":         {block.VolumePhaseWaiting, waitLimit, time.Hour, 1},
+		"it is new":                {block.VolumePhaseWaiting, time.Minute, time.Hour, 0},
+		"the clock has been set":   {block.VolumePhaseWaiting, time.Hour, time.Minute, 0},
+		"it is still being set up": {block.VolumePhaseProvisioned, time.Hour, time.Hour, 0},
+	} {
+		if got := stuckVolumes(in("u-data", tc.phase), time.Unix(0, 0).Add(tc.since), tc.uptime); len(got) != tc.stuck {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}

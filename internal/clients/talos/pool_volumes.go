@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
@@ -76,14 +77,14 @@ func oneLine(text string) string {
 	return printable(strings.Join(strings.Fields(text), " "), most)
 }
 
-// isOwnVolume reports whether a volume is a user, raw or swap volume.
+// isOwnVolume reports whether a volume is a user, raw, swap or existing volume.
 func isOwnVolume(id string) bool {
-	prefixes := []string{constants.UserVolumePrefix, constants.RawVolumePrefix, constants.SwapVolumePrefix}
+	prefixes := []string{constants.UserVolumePrefix, constants.RawVolumePrefix, constants.SwapVolumePrefix, constants.ExistingVolumePrefix}
 	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(id, p) })
 }
 
-// failedVolumes returns those of them that are in the phase failed, or whose disk is gone. Their node is ready all the same, and Talos does
-// not look at a ready volume again (VolumeManagerController of machined).
+// failedVolumes returns those of them that are in the phase failed or missing, or whose disk is gone. Their node is ready all the same, and Talos
+// does not look at a ready volume again (VolumeManagerController of machined). Only an existing volume is ever missing.
 func failedVolumes(states []*block.VolumeStatus, found []*block.DiscoveredVolume) (out []live.FailedVolume) {
 	for _, s := range states {
 		id, status := s.Metadata().ID(), s.TypedSpec()
@@ -95,9 +96,24 @@ func failedVolumes(states []*block.VolumeStatus, found []*block.DiscoveredVolume
 				ID: machineText(id), Error: oneLine(status.ErrorMessage),
 				Located: status.Location != "", Undecrypted: status.PreFailPhase == block.VolumePhaseProvisioned,
 			})
+		case status.Phase == block.VolumePhaseMissing:
+			out = append(out, live.FailedVolume{ID: machineText(id), Error: "no partition or disk matches its selector"})
 		case status.Phase == block.VolumePhaseReady && disk != "" && len(found) > 0 &&
 			!slices.ContainsFunc(found, func(d *block.DiscoveredVolume) bool { return d.TypedSpec().DevPath == disk }):
 			out = append(out, live.FailedVolume{ID: machineText(id), Error: "its disk " + machineText(disk) + " is gone", Located: true})
+		}
+	}
+	return out
+}
+
+// waitLimit is how long a volume may wait for the devices of its node, or for the volumes that Talos provisions before it.
+const waitLimit = 10 * time.Minute
+
+// stuckVolumes returns those that have been in the phase waiting for too long. It takes the time of the node, which may jump after its boot.
+func stuckVolumes(states []*block.VolumeStatus, now time.Time, uptime time.Duration) (out []live.FailedVolume) {
+	for _, s := range states {
+		if s.TypedSpec().Phase == block.VolumePhaseWaiting && min(now.Sub(s.Metadata().Updated()), uptime) >= waitLimit {
+			out = append(out, live.FailedVolume{ID: machineText(s.Metadata().ID()), Error: "it keeps waiting for devices or for another volume", Located: true})
 		}
 	}
 	return out

@@ -106,4 +106,6 @@ type GateVerdict struct {
 	Groups string `json:"groups,omitempty"`
 	// Nodes has the group of each node that has been Ready.
 	Nodes map[string]string `json:"nodes,omitempty"`
+	// Faults are those that the groups know of their nodes. They are complete only if the built-in gate holds, which does not judge them.
+	Faults []NodeFault `json:"faults,omitempty"`
 }

@@ -70,6 +70,8 @@ type Record struct {
 	AddonProblems map[string]string `json:"addonProblems,omitempty"`
 	// AddonBaselines say by the names of addons what the last change has to leave them like.
 	AddonBaselines map[string]AddonBaseline `json:"addonBaselines,omitempty"`
+	// NodeBaselines are those of the nodes that an operation has disturbed, and that have not been seen to be as good as before.
+	NodeBaselines []NodeBaseline `json:"nodeBaselines,omitempty"`
 	// Policies are those that Ichor has attached to roles for addons, or is about to, and has not detached.
 	Policies []RolePolicy `json:"policies,omitempty"`
 	// Roles are those of machines and pods in the cloud.

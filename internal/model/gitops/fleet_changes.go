@@ -107,7 +107,7 @@ func startOver(f *Fleet, c *FollowedCluster, old FollowedCluster, caused bool) {
 	*t = RolloutStatus{
 		Since: was.Since, From: was.From, Change: t.Change, BegunChange: was.BegunChange, GoodChange: was.GoodChange,
 		Begun: was.Begun, Busy: was.Busy, Pause: was.Pause, Health: was.Health, Failing: was.Failing, Failure: was.Failure,
-		DegradedAddons: was.DegradedAddons,
+		DegradedAddons: was.DegradedAddons, NodeFaults: was.NodeFaults,
 	}
 	unwell := was.Failure != "" || hasFailed(&old)
 	if n := f.Waves.WaveOf(old.Labels); n >= 0 && !unwell && (&wave{Wave: f.Waves.Waves[n], now: was.Check.At}).proves(&old) {

@@ -43,13 +43,36 @@ func NoteCheck(f Fleet, c *FollowedCluster, check RolloutCheck) {
 // JudgeAddons lets the check of a changed cluster fail for an addon that is worse than before. One that is not known counts as no answer.
 func JudgeAddons(t *RolloutStatus, check *RolloutCheck, worse health.Conditions) {
 	for _, c := range worse {
-		result := CheckSilent
 		if c.Status == health.False {
-			result, t.DegradedAddons = CheckFails, changeWith(append(strings.Fields(t.DegradedAddons), c.Key))
+			t.DegradedAddons = changeWith(append(strings.Fields(t.DegradedAddons), c.Key))
 		}
-		if check.Result == CheckHolds || check.Result == CheckSilent && result == CheckFails {
-			check.Result, check.Detail = result, "addon "+c.Key+": "+c.AddonProblem()
+		check.worsen(c.Status != health.False, "addon "+c.Key+": "+c.AddonProblem())
+	}
+}
+
+// JudgeNodes notes the faults of a cluster's nodes before its change, and afterwards lets its check fail for others.
+func JudgeNodes(t *RolloutStatus, check *RolloutCheck, faults []cluster.NodeFault) {
+	switch {
+	case t.Begun:
+		for _, f := range health.NewFaults(strings.Fields(t.NodeFaults), faults) {
+			check.worsen(f.Unknown, f.Message)
 		}
+	case check.Result == CheckHolds:
+		var ids []string
+		for _, f := range faults {
+			ids = append(ids, f.ID)
+		}
+		t.NodeFaults = strings.Join(ids, " ")
+	}
+}
+
+// worsen lets a check fail, or have no answer, unless its result is as bad already.
+func (c *RolloutCheck) worsen(unknown bool, detail string) {
+	switch {
+	case unknown && c.Result == CheckHolds:
+		c.Result, c.Detail = CheckSilent, detail
+	case !unknown && (c.Result == CheckHolds || c.Result == CheckSilent):
+		c.Result, c.Detail = CheckFails, detail
 	}
 }
 

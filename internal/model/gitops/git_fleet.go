@@ -129,6 +129,8 @@ type RolloutStatus struct {
 	// DegradedAddons names those that a check has found worse than before, with spaces between them. They have to be healthy with
 	// any later spec, too, although they are unhealthy before it.
 	DegradedAddons string `json:"degradedAddons,omitempty"`
+	// NodeFaults has the id of each fault that its nodes had at the last check before it has begun, with spaces between them.
+	NodeFaults string `json:"nodeFaults,omitempty"`
 	// Pause says how far the halt is with pausing its upgrade.
 	Pause HaltPause `json:"pause,omitempty"`
 }

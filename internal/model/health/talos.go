@@ -16,6 +16,8 @@ const (
 	bootLimit = 10 * time.Minute
 	// serviceLimit is how long a service may be down. Talos keeps 64 events, which cover 160 seconds of one that restarts every five.
 	serviceLimit = 2 * time.Minute
+	// existingPrefix begins the ids of volumes that Talos only mounts (ExistingVolumePrefix).
+	existingPrefix = "e-"
 )
 
 // Talos is what a node has reported, and what was known of it before.
@@ -109,6 +111,8 @@ func VolumeFault(address string, v live.FailedVolume, pool bool) live.MachineFau
 		Do: "check its disk and its patch; see: " + status,
 	}
 	switch {
+	case !v.Located && strings.HasPrefix(v.ID, existingPrefix):
+		f.Kind, f.Do = live.FaultNoDisk, "attach its disk, or correct its selector, or remove its patch; see: "+status
 	case !v.Located && !pool:
 		f.Kind, f.Do = live.FaultNoDisk, "Ichor gives a machine of a cloud one disk, so put the volume on that and leave it room with the maxSize "+
 			"of EPHEMERAL, or remove its patch; see: "+status

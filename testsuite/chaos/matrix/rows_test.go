@@ -163,7 +163,7 @@ func upgrades() []string {
 		RebootNode WaitBooted ApplyMachineConfig WaitEtcdGate ForfeitLeadership SnapshotEtcd RemoveEtcdMember HoldNode ReleaseNode DrainForWork
 		WaitComponent HandOverLeases SetKubeSecrets ApplyUpgradeManifests PruneManifests IsolatePods PlaceDaemonSets DiffUpgradeManifests
 		SyncBootstrapManifests WaitRollout LeaseMember ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects
-		RestoreNodes FindLocalVolumes`)
+		RestoreNodes FindLocalVolumes NoteNode VerifyNodes`)
 }
 
 // upgradeVariants are variants as those of rows, for activities of upgrades and for others that they need, too.

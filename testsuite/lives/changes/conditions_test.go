@@ -54,9 +54,10 @@ func TestConditionsOnACloud(t *testing.T) {
 
 		l.Say("A volume wants a second disk.")
 		l.File.Network = "{apiVersion: v1alpha1, kind: UserVolumeConfig, name: data, " + lives.OnDataDisk + "}"
-		l.Says("its volume u-data is not usable", "apply", "-f", "-", "--yes")
-		time.Sleep(10 * time.Minute)
+		l.Ichor("apply", "-f", "-", "--yes", "--detach")
+		l.Slowly("the first node blocks it", func() bool { return strings.Contains(l.Progress().Blocked, "its volume u-data is not usable") })
 		wantOnly(l, health.NoDisk)
+		l.Cancel()
 		l.File.Network = ""
 		l.Ichor("apply", "-f", "-", "--yes")
 		time.Sleep(5 * time.Minute)

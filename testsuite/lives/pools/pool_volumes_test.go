@@ -327,7 +327,9 @@ func TestPoolSeesAVolumeThatWasChangedInTwoSteps(t *testing.T) {
 			p.T.Fatalf("no machine needs to have such a disk:\n%s", status)
 		}
 		p.Cluster.MorePlanes = userVolume("data", lives.SealedVolume)
-		p.Says(false, lives.ApplyFile, "u-data is not usable", "remove the volume, apply, and add it again as it was")
+		p.Does(lives.ApplyFile + " --detach")
+		wantBlocked(p, "u-data is not usable", "remove the volume, apply, and add it again as it was")
+		p.Cancel()
 		p.Cluster.MorePlanes = ""
 		p.Does(lives.ApplyFile)
 		p.Cluster.MorePlanes = userVolume("data", lives.OnDataDisk)

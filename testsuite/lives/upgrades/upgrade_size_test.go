@@ -114,7 +114,7 @@ func mostOfANode(s lives.Sized) (most int) {
 // largeInputs are the activities that get the spec or its manifests, to plan or record a change, and those that get the members of one group.
 var largeInputs = []string{
 	"ResolveUpgrade", "FreezeLeg", "ObserveNodes", "CheckUpgrade", "DiffUpgradeManifests", "CommitLeg", "ApplyUpgradeManifests",
-	"InspectGroup", "WatchNodes", "AwaitChange",
+	"InspectGroup", "WatchNodes", "AwaitChange", "VerifyNodes",
 }
 
 // TestUpgradeAtSize upgrades a cluster with a spec of 20 KB while the autoscaler removes nodes. The history of a node is as long as in
