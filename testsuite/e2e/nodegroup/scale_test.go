@@ -286,7 +286,7 @@ func foreignMachines(s *e2e.System) {
 			return strings.Contains(text, "zzzzz") || strings.Contains(text, unknown)
 		})
 	})
-	s.Ichor(e2e.OK, []string{"Unknown machine"}, "group", group)
+	s.Ichor(e2e.OK, []string{"has the tags of node group worker, which did not create it"}, "group", group)
 	if machines := machines(s); !has(original.ID) || len(machines) != 3 {
 		promise.NoSurplus.If(len(machines) > 3).Errorf(s.T, "machines %v; want the two members and the unknown one", machines)
 	}
