@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 
+	"go.temporal.io/sdk/activity"
+
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
@@ -107,6 +109,8 @@ type CordonNodeInput struct {
 	Volumes *activities.VolumeCheck `json:"volumes,omitempty"`
 	// Reset is set if its machine is one of a pool, and its removal can still be taken back. Volumes implies it.
 	Reset *activities.VolumeCheck `json:"reset,omitempty"`
+	// Drained says that the Cluster Autoscaler has drained it, which takes no node out of load balancers.
+	Drained bool `json:"drained,omitempty"`
 }
 
 // CordonNodeResult identifies the cordoned Node object.
@@ -139,6 +143,13 @@ func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeRe
 		out.UID, err = cordon(ctx, live.NodeID{Name: in.Name, Machines: in.Machines})
 		return err
 	})
+	if in.Drained && err == nil && out.UID != "" {
+		d := live.Drain{Node: live.NodeID{Name: in.Name, Machines: in.Machines}, OnlyBalancers: true}
+		// It has no pods to serve with, so a failure must not keep its machine.
+		if _, err := k.drain(ctx, in.Kube, d, drainExtras{}, func(cluster.Record) cluster.DrainOptions { return d.Options }); err != nil {
+			activity.GetLogger(ctx).Warn("the node may still be in load balancers", "node", in.Name, "error", err)
+		}
+	}
 	return out, err
 }
 

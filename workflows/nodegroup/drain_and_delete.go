@@ -122,12 +122,16 @@ func (r *remover) ownsNode(m *api.Member) bool {
 // depend on it.
 func (r *remover) cordon(ctx workflow.Context, m *api.Member) (string, error) {
 	opts := r.Short("cordon " + m.Name)
-	if !m.Drain {
+	drained := !m.Drain && m.PendingVolumeCheck != nil && m.PendingVolumeCheck.Autoscaler
+	if drained {
+		opts.ScheduleToCloseTimeout = 2 * nodeCleanupTimeout // load balancers get half of it
+	} else if !m.Drain {
 		opts.ScheduleToCloseTimeout = nodeCleanupTimeout
 	}
 	out, err := runbook.CallDisruptive(ctx, r.removalOf(m), opts, runbook.A.Kube.CordonNode,
 		kubeact.CordonNodeInput{
 			Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Replacement: m.Replacement, Volumes: r.volumeCheck(m), Reset: resetCheck(m),
+			Drained: drained,
 		})
 	if m.Checking = false; err != nil && (m.Drain || ctx.Err() != nil || awaitsCheck(m, err)) {
 		return "", err

@@ -46,6 +46,13 @@ const evictionsAtOnce = 8
 // Errors: NotFound when there is no such node; Invalid, naming the pods.
 func (dr *Drainer) DrainRound(ctx context.Context, d live.Drain) (live.DrainState, error) {
 	var out live.DrainState
+	if d.OnlyBalancers {
+		n, err := dr.nodes.getNode(ctx, "drain node "+d.Node.Name, d.Node)
+		if err == nil {
+			out.Waits, err = dr.leaveBalancers(ctx, n, d.MaxWait)
+		}
+		return out, err
+	}
 	n, all, err := dr.podsOf(ctx, d.Node)
 	if err != nil {
 		return out, err

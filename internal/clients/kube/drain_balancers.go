@@ -18,7 +18,8 @@ import (
 )
 
 // The controllers of load balancers ignore a cordon. They obey the label corev1.LabelNodeExcludeBalancers, also if that leaves them no node
-// (k8s.io/cloud-provider, controllers/service/controller.go).
+// (k8s.io/cloud-provider, controllers/service/controller.go). The Cluster Autoscaler's taint causes no update there. It only fails the health
+// check of kube-proxy, which few load balancers ask.
 
 const (
 	// excludedPrefix and the Unix time are the value with which a drain sets that label. Any value but a false one excludes a node.

@@ -153,6 +153,22 @@ func TestNodeLeavesLoadBalancersBeforeItsDrain(t *testing.T) {
 	}
 }
 
+// The Cluster Autoscaler has drained the node, and has left a pod.
+func TestDrainedNodeOnlyLeavesLoadBalancers(t *testing.T) {
+	withBalancer(t, "tainted", func(b *balanced) { b.n.Spec.Taints = []corev1.Taint{{Key: cluster.AutoscalerTaint}} }, func(b *balanced) {
+		d := live.Drain{Node: live.NodeID{Name: "n"}, OnlyBalancers: true}
+		_, err := b.nodes().CordonNode(b.t.Context(), d.Node)
+		b.must(err)
+		for _, waits := range []bool{true, false} {
+			left, err := holding(b.api).Drainer.DrainRound(b.t.Context(), d)
+			if b.must(err); waits != (left.Waits != "") || len(left.Pods) > 0 || b.evicted || b.label() == "none" {
+				b.t.Errorf("left %+v, evicted: %t, the label is %s", left, b.evicted, b.label())
+			}
+			time.Sleep(balancerLeaveTime)
+		}
+	})
+}
+
 // Whatever returns a node to service puts it back, and leaves the label of others.
 func TestNodeReturnsToLoadBalancers(t *testing.T) {
 	remove := func(b *balanced) {

@@ -207,6 +207,7 @@ func TestRealAPI(t *testing.T) {
 		}
 	})
 
+	t.Run("load balancers", func(t *testing.T) { leavesBalancers(t, c, clientset) })
 	t.Run("drain", func(t *testing.T) { drains(t, c, clientset) })
 	t.Run("rounds", func(t *testing.T) { rounds(t, c, clientset) })
 	t.Run("PDB deadlock", func(t *testing.T) { budgets(t, c, clientset) })

@@ -153,6 +153,31 @@ func TestDrainLimitsItsWait(t *testing.T) {
 	})
 }
 
+// A node that the autoscaler has drained waits for load balancers, but no trouble with those keeps its machine.
+func TestCordonOfADrainedNodeLeavesLoadBalancers(t *testing.T) {
+	for name, tc := range map[string]struct {
+		waits, least time.Duration
+		then         error
+	}{
+		"they let it go":  {20 * time.Second, 20 * time.Second, nil},
+		"they never do":   {time.Hour, 50 * time.Second, nil},
+		"it is forbidden": {0, 0, failure(fault.Unauthorized)},
+	} {
+		small.run(t, name, func(c *scene) {
+			begun, asked := time.Now(), false
+			c.limit = time.Minute
+			rounds(func(d live.Drain) (live.DrainState, error) {
+				if asked = d.OnlyBalancers; time.Since(begun) < tc.waits {
+					return live.DrainState{Waits: "load balancers stop"}, nil
+				}
+				return live.DrainState{}, tc.then
+			})(c)
+			act(c, c.CordonNode, kubeact.CordonNodeInput{Kube: ofCluster, Name: w1.Node.Name, Drained: true})
+			c.want(asked && time.Since(begun) >= tc.least && time.Since(begun) < tc.least+10*time.Second, asked, time.Since(begun))
+		})
+	}
+}
+
 // All attempts of a drain have one id. The drain for new taints has another than that of the whole node.
 func TestDrainsHaveTheirOwnIDs(t *testing.T) {
 	recorded.test(t, func(c *scene) {

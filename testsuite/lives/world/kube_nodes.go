@@ -158,6 +158,9 @@ func (w *World) DrainOptions(node string) cluster.DrainOptions {
 // DrainRound evicts a pod that is not ready whatever the budget allows, as the policy AlwaysAllow does.
 func (k kubeAPI) DrainRound(ctx context.Context, d live.Drain) (out live.DrainState, err error) {
 	err = k.changeNode(ctx, d.Node, func(s *kubeState, n *nodeObject) error {
+		if d.OnlyBalancers { // the world has none
+			return nil
+		}
 		began := time.Now()
 		if last := k.w.drains[n.Name]; last.id == d.ID {
 			began = last.began

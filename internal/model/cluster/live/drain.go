@@ -13,6 +13,8 @@ type Drain struct {
 	ID string
 	// Final says that the machine is deleted next, which ends whatever still runs on it.
 	Final bool
+	// OnlyBalancers takes the node out of load balancers, and leaves its pods: the Cluster Autoscaler has drained it.
+	OnlyBalancers bool
 	// MaxWait limits how long load balancers may hold up the evictions; 0 for no limit.
 	MaxWait time.Duration
 	Options cluster.DrainOptions
