@@ -46,18 +46,12 @@ func IsUpgrading(rec cluster.Record) bool {
 	return IsUnfinished(rec) && (len(rec.Former.Images) > 0 || rec.Pending.Has(cluster.WorkBootstrap) && FixKindOf(rec, rec.Spec) == upgradeplan.Reverts)
 }
 
-// UntouchedGroups names the node groups for whose nodes the unfinished change of a record has nothing: they were last healthy with its settings.
-func UntouchedGroups(rec cluster.Record) (names []string) {
-	if IsUpgrading(rec) {
-		return nil
-	}
-	has := nodeSettings(rec.Spec)
-	for _, g := range rec.Spec.NodeGroups {
-		if slices.Index(rec.HealthySettings[g.Name], has[g.Name]) == 0 {
-			names = append(names, g.Name)
-		}
-	}
-	return names
+// UntouchedGroups names the groups for whose nodes neither a spec nor the unfinished change of a record has anything, apart from versions.
+func UntouchedGroups(rec cluster.Record, spec cluster.Spec) []string {
+	has, gets := nodeSettings(rec.Spec), nodeSettings(spec)
+	return slices.DeleteFunc(plan.SortedKeys(has), func(group string) bool {
+		return has[group] != gets[group] || IsUnfinished(rec) && !slices.Contains(rec.Untouched, group)
+	})
 }
 
 // healthySettings returns the HealthySettings of a record's groups. A group that no change has judged counts as healthy with its

@@ -34,7 +34,7 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 		return fault.New(fault.Invalid, op, "%s: %s", refusals[0].Field, refusals[0].Reason)
 	}
 	setPool(rec, pool, gets)
-	rec.SpecDigest = SpecDigestOf(*rec)
+	rec.SpecDigest, rec.Untouched = SpecDigestOf(*rec), nil
 	rec.Pending.Add(cluster.Work{Kind: cluster.WorkGroups})
 	return nil
 }
@@ -44,9 +44,15 @@ type Resize struct {
 	Pool cluster.Source `json:"pool"`
 	// Min has the lower ones, by node group.
 	Min map[string]int `json:"min,omitempty"`
+	// Alternatives has the longer lists, and Repair the other settings, by group.
+	Alternatives map[string][]cluster.Alternative `json:"alternatives,omitempty"`
+	Repair       map[string]string                `json:"repair,omitempty"`
 	// Answering are the names of the nodes that are not dead.
 	Answering []string `json:"answering"`
 }
+
+// ChangesGroups reports whether it has more than a pool.
+func (r Resize) ChangesGroups() bool { return len(r.Min)+len(r.Alternatives)+len(r.Repair) > 0 }
 
 // resize records a Resize, unless that is nil. It leaves out a pool that gives an answering node another config or image: only a whole change
 // checks and tries those.
@@ -68,6 +74,15 @@ func (r *Records) resize(ctx context.Context, rec *cluster.Record, in *Resize) e
 		if least, ok := in.Min[g.Name]; ok {
 			rec.Spec.NodeGroups[i].Min = min(g.Min, least)
 		}
+		if more, ok := in.Alternatives[g.Name]; ok {
+			rec.Spec.NodeGroups[i].Alternatives = more
+		}
+		if setting, ok := in.Repair[g.Name]; ok {
+			rec.Spec.NodeGroups[i].Repair = setting
+		}
+	}
+	if setting, ok := in.Repair[cluster.ControlPlaneGroup]; ok {
+		rec.Spec.ControlPlane.Repair = setting
 	}
 	rec.SpecDigest = SpecDigestOf(*rec)
 	return nil

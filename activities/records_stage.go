@@ -60,9 +60,13 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		}
 		was := rec.Pinned
 		keepDocuments(rec, in.Spec)
-		rec.HealthySettings = healthySettings(*rec)
+		rec.HealthySettings, rec.Untouched = healthySettings(*rec), UntouchedGroups(*rec, in.Spec)
 		rec.Pending.Add(workBetween(rec.Spec, in.Spec, in.Renewed)...)
-		if rendersAnew(*rec, in) {
+		forAll := !SameVersions(was, in.Pinned) || !slices.Equal(was.BaseConfig, in.Pinned.BaseConfig)
+		if forAll {
+			rec.Untouched = nil
+		}
+		if forAll || !samePatches(rec.Spec, in.Spec, cluster.ControlPlaneGroup) { // control planes render their manifests from these
 			rec.Pending.Add(cluster.Work{Kind: cluster.WorkBootstrap})
 		}
 		rec.Unverified = plan.SortedSet(slices.Concat(rec.Unverified, plan.Unverified(rec.Spec, in.Spec)))
@@ -89,7 +93,7 @@ func SetPatches(rec *cluster.Record, spec cluster.Spec, renewed []string) bool {
 		return false
 	}
 	keepDocuments(rec, spec)
-	rec.HealthySettings = healthySettings(*rec)
+	rec.HealthySettings, rec.Untouched = healthySettings(*rec), UntouchedGroups(*rec, spec)
 	rec.Pending.Add(workBetween(rec.Spec, spec, renewed)...)
 	rec.Spec = spec
 	rec.SpecDigest = SpecDigestOf(*rec)
@@ -127,12 +131,6 @@ func workBetween(was, spec cluster.Spec, renewed []string) []cluster.Work {
 		}
 	}
 	return append(out, cluster.Work{Kind: cluster.WorkGroups})
-}
-
-// rendersAnew reports whether a stage changes what control planes render their manifests from.
-func rendersAnew(rec cluster.Record, in CommitStageInput) bool {
-	return !SameVersions(rec.Pinned, in.Pinned) || !slices.Equal(rec.Pinned.BaseConfig, in.Pinned.BaseConfig) ||
-		!samePatches(rec.Spec, in.Spec, cluster.ControlPlaneGroup)
 }
 
 func samePatches(a, b cluster.Spec, group string) bool {
@@ -314,12 +312,26 @@ func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (clust
 		changed := len(groups) != len(rec.GroupWorkflows) || len(admins) != len(rec.Former.Admins) || len(due) != len(rec.Pending) ||
 			len(manifests) != len(rec.Former.Manifests) || len(addons) != len(rec.Former.Addons) || !slices.Equal(unverified, rec.Unverified)
 		if IsUnfinished(*rec) && slices.Contains(in.Done, cluster.Work{Kind: cluster.WorkGroups}) {
-			rec.HealthySettings = provenSettings(*rec, in.Unhealthy)
+			rec.HealthySettings, rec.Untouched, rec.Former.Taints = provenSettings(*rec, in.Unhealthy), nil, formerTaints(*rec)
 		}
 		rec.GroupWorkflows, rec.Former.Admins, rec.Pending, rec.Former.Manifests, rec.Former.Addons = groups, admins, due, manifests, addons
 		rec.Former.Drains, rec.Unverified = cluster.FormerDrains(*rec, rec.Spec), unverified
 		return changed, nil
 	})
+}
+
+// mostFormerTaints limits those of each group in a record.
+const mostFormerTaints = 32
+
+// formerTaints returns those that a record keeps when its change has finished: the latest that each group still lacks.
+func formerTaints(rec cluster.Record) map[string][]cluster.Taint {
+	out := map[string][]cluster.Taint{}
+	for _, g := range rec.Spec.NodeGroups {
+		if off := WithoutTaints(rec.Former.Taints[g.Name], g.Taints); len(off) > 0 {
+			out[g.Name] = off[max(0, len(off)-mostFormerTaints):]
+		}
+	}
+	return out
 }
 
 // FormerAdmins returns the address ranges to remove once a spec is recorded.

@@ -29,6 +29,8 @@ type RecordChange struct {
 	Pending        []cluster.Work `json:"due,omitempty"` // added
 	// Unfinished says that nodes are about to get settings that the record lacks. Its own count as a corrective change from then on.
 	Unfinished bool `json:"unfinished,omitempty"`
+	// Untouched are the groups whose nodes get none of those settings.
+	Untouched []string `json:"untouched,omitempty"`
 	// UnlessReady refuses the change if the cluster is ready.
 	UnlessReady bool `json:"unlessReady,omitempty"`
 	// VersionsAhead are versions that a control plane has. Older ones than the record knows are ignored.
@@ -81,6 +83,7 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 		}
 		if in.Unfinished {
 			rec.HealthySettings = healthySettings(*rec)
+			rec.Untouched = slices.DeleteFunc(UntouchedGroups(*rec, rec.Spec), func(g string) bool { return !slices.Contains(in.Untouched, g) })
 			rec.Pending.Add(cluster.Work{Kind: cluster.WorkGroups})
 		}
 		return true, ApplyChange(rec, in)

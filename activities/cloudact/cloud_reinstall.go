@@ -135,3 +135,45 @@ func SourcesOf(ctx context.Context, p cloud.Provider, rec cluster.Record, want c
 	}
 	return out, nil
 }
+
+// RoomOf returns for each machine of some groups how many machines its zone has for that group, counting at most one free one. Each replacement
+// frees the machine for the next, so the zone of the last ends with the spare: zones stay even if those with most room come last. It leaves out
+// groups with a spare in each zone, and is empty on a cloud.
+func RoomOf(ctx context.Context, p cloud.Provider, name string, want cluster.Spec, groups []string, have []cloud.Machine) (map[string]int, error) {
+	pool, ok := p.(cloud.AccountChecker)
+	if !ok || !p.Capabilities().Pool {
+		return nil, nil
+	}
+	out, all, targets := map[string]int{}, NeedsOf(name, want), TargetsOf(want, cluster.Pinned{})
+	for _, need := range all.Machines {
+		target, zones := targets[need.Field], need.Zones
+		if len(zones) < 2 || !slices.Contains(groups, target.Group) {
+			continue
+		}
+		spares, room := cloud.Needs{Infrastructure: all.Infrastructure, Exists: true, Targets: map[string]cloud.Target{}}, map[string]int{}
+		for _, zone := range zones {
+			need.Field, need.Zones, need.Now = zone, []string{zone}, 1
+			spares.Machines, spares.Targets[zone], room[zone] = append(spares.Machines, need), target, 1
+		}
+		full, err := pool.CheckAccount(ctx, spares)
+		if err != nil {
+			return nil, err
+		}
+		if full = slices.DeleteFunc(full, func(p cloud.AccountProblem) bool { return p.Uncertain }); len(full) == 0 {
+			continue
+		}
+		for _, zone := range full {
+			room[zone.Field] = 0
+		}
+		own := slices.DeleteFunc(slices.Clone(have), func(m cloud.Machine) bool {
+			return m.Ref.Owner.Group != target.Group || !slices.Contains(zones, m.Zone)
+		})
+		for _, m := range own {
+			room[m.Zone]++
+		}
+		for _, m := range own {
+			out[m.Ref.ID] = room[m.Zone]
+		}
+	}
+	return out, nil
+}

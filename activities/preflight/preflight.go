@@ -71,6 +71,8 @@ type CheckUpgradeInput struct {
 	Grows bool `json:"grows,omitempty"`
 	// Leaving names the failed control planes that the upgrade first takes out of etcd.
 	Leaving []string `json:"leaving,omitempty"`
+	// Dead names the control planes that stay in etcd, and are not among Nodes: the caller has judged whether the upgrade needs them.
+	Dead []string `json:"dead,omitempty"`
 	// Groups are problems of node groups that the caller found.
 	Groups []plan.Refusal `json:"groups,omitempty"`
 	// Runs has the lowest versions that the nodes of each group run.
@@ -226,7 +228,7 @@ func (c *findings) etcd(ctx context.Context) {
 	if len(v.Voters)+len(v.Learners) > 0 { // without a leader the members are not known
 		unknown, absent = v.Compare(activities.NodeNames(nodes))
 	}
-	c.strangeMembers(v, nodes, unknown)
+	c.strangeMembers(v, nodes, plan.Except(unknown, c.in.Dead))
 	for _, name := range absent {
 		c.problem("etcd", "%s is not a member; replace it with: %s", name, remedy.ReplaceMember(c.in.Ref.Name, name))
 	}

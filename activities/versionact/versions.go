@@ -75,13 +75,15 @@ type ResolveUpgradeResult struct {
 	Renewed []string `json:"renewed,omitempty"`
 	// InPlace are the groups for whose replacements a pool has no free machine, and that can take their own machines again.
 	InPlace []string `json:"inPlace,omitempty"`
+	// Room orders the replacements on a pool, by machine id; see cloudact.RoomOf.
+	Room map[string]int `json:"room,omitempty"`
 	// Trials has the groups and nodes whose patches can cut nodes off, with their live.GroupConfig.Trial.
 	Trials map[string]string `json:"trials,omitempty"`
 	// Fix says how the change takes back an earlier one.
 	Fix upgradeplan.FixKind `json:"back,omitempty"`
 	// Upgrading says that the record has a stage of Talos or Kubernetes that has not finished.
 	Upgrading bool `json:"upgrading,omitempty"`
-	// Untouched are the node groups for whose nodes an unfinished change has nothing.
+	// Untouched are the groups for whose nodes neither Spec nor an unfinished change has other settings.
 	Untouched []string `json:"untouched,omitempty"`
 	// Addons names those of Spec, which the change must leave no worse than they are.
 	Addons []string `json:"addons,omitempty"`
@@ -132,7 +134,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	if err != nil {
 		return out, err
 	}
-	inPlace, err := checkMachines(ctx, p, rec, spec, patches, machines, in.strategy(spec, rec))
+	inPlace, room, err := checkMachines(ctx, p, rec, spec, patches, machines, in.strategy(spec, rec))
 	if err == nil {
 		err = v.refuseUnlisted(ctx, p, rec, spec, machines)
 	}
@@ -148,7 +150,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed, PatchesMachines: patchesMachines,
 		Upgrading: activities.IsUpgrading(rec),
 		Account:   account, Capabilities: p.Capabilities(), Timing: v.Timing, Fix: activities.FixKindOf(rec, spec), Trials: patches.trials,
-		InPlace: inPlace, Untouched: activities.UntouchedGroups(rec),
+		InPlace: inPlace, Room: room, Untouched: activities.UntouchedGroups(rec, spec),
 	}
 	for _, a := range spec.Addons {
 		out.Addons = append(out.Addons, a.Name)

@@ -125,10 +125,11 @@ func checkCloud(ctx context.Context, p cloud.Provider, rec cluster.Record, want 
 	return fault.Wrap(fault.Invalid, "check the account", problems)
 }
 
-// checkMachines returns the groups whose nodes a change reinstalls in place, or an error if it cannot get the machines that it needs.
+// checkMachines returns the groups whose nodes a change reinstalls in place and the Room of those that it replaces, or an error if it cannot get
+// the machines that it needs.
 func checkMachines(ctx context.Context, p cloud.Provider, rec cluster.Record, want cluster.Spec, patches patchEffects, have []cloud.Machine,
 	s upgradeplan.UpgradeStrategy,
-) (inPlace []string, err error) {
+) (inPlace []string, room map[string]int, err error) {
 	replaced := slices.Concat(patches.replaced, plan.ReplacedGroups(rec.Spec, want))
 	groups, former := slices.Concat(replaced, patches.renewed), FormerMachines(rec, want, have) // with those that an earlier change has left
 	for _, m := range have {
@@ -138,7 +139,15 @@ func checkMachines(ctx context.Context, p cloud.Provider, rec cluster.Record, wa
 	}
 	sources, err := cloudact.SourcesOf(ctx, p, rec, want, groups, have)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	for _, g := range s.Groups {
+		if g.Surge > 0 {
+			groups = append(groups, g.Group)
+		}
+	}
+	if room, err = cloudact.RoomOf(ctx, p, rec.Ref.Name, want, groups, have); err != nil {
+		return nil, nil, err
 	}
 	hint := ""
 	for _, group := range plan.SortedKeys(sources) {
@@ -152,5 +161,5 @@ func checkMachines(ctx context.Context, p cloud.Provider, rec cluster.Record, wa
 		byRestore := group == cluster.ControlPlaneGroup && catalog.Of(want.Cloud).Resets && !want.AddsControlPlanes()
 		return byRestore || slices.Contains(inPlace, group)
 	})
-	return inPlace, checkCloud(ctx, p, rec, want, moreMachines(rec.Spec, want, replaced, have, s), hint)
+	return inPlace, room, checkCloud(ctx, p, rec, want, moreMachines(rec.Spec, want, replaced, have, s), hint)
 }

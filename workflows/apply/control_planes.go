@@ -39,6 +39,8 @@ type membership struct {
 	changed bool
 	// forwards are the machine ids of the control planes to which a load balancer of people's own forwards.
 	forwards []string
+	// surplus are the machine ids of those that the change removes. They are known only if its plan has an unreachable node.
+	surplus []string
 }
 
 // controlPlaneStates describes the control planes by the last reports of their group.
@@ -58,7 +60,7 @@ func (m *membership) controlPlaneStates() []plan.ControlPlane {
 		}
 		c := plan.ControlPlane{
 			ID: s.ID, State: plan.ControlPlaneJoins, Former: slices.Contains(former, s.ID), NotReady: !s.Ready(), Since: s.Since,
-			Leader: m.Cluster.FindObserved(s.ID).Leader, LeftEtcd: m.Cluster.FindObserved(s.ID).LeftEtcd,
+			Leader: m.Cluster.FindObserved(s.ID).Leader, LeftEtcd: m.Cluster.FindObserved(s.ID).LeftEtcd, Room: m.Cluster.Resolved.Room[s.ID],
 		}
 		switch s.Phase {
 		case api.MemberReady:
@@ -239,19 +241,28 @@ func (m *membership) describe(next plan.ControlPlaneStep, id string, all []plan.
 	return verb + " " + member.Name
 }
 
-// read asks the group for its members, and the cloud for their zones if they are in several.
+// read asks the group for its members, and locates them.
 func (m *membership) read(ctx workflow.Context) ([]plan.ControlPlane, error) {
 	if err := m.Book.AskGroups(ctx, []string{cluster.GroupID(m.Book.Ref().Name, cluster.ControlPlaneGroup)}); err != nil {
 		return nil, err
 	}
 	all := m.controlPlaneStates()
+	return all, locate(ctx, m, all)
+}
+
+// locate adds what else decides which control plane leaves: its link, and its zone if they are in several. One whose machine API is silent
+// counts as not ready, since no other could leave etcd before it.
+func locate(ctx workflow.Context, m *membership, all []plan.ControlPlane) error {
+	for i, c := range all {
+		all[i].NotReady = c.NotReady || m.Cluster.FindObserved(c.ID).Problem != "" && runbook.Since(ctx, runbook.Release3)
+	}
 	if len(all) > m.wantedControlPlanes(all) {
 		if err := readVIPs(ctx, m.Book, all); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if len(m.Cluster.Resolved.Spec.ControlPlane.Zones) < 2 {
-		return all, nil
+		return nil
 	}
 	machines, err := runbook.Call(ctx, &m.Book.Caller, m.Book.Short("find the zones of control planes"), runbook.A.Cloud.ListMachines,
 		cloudact.ListMachinesInput{Cloud: m.Book.Spec.Cloud, Owner: cloud.Owner{Cluster: m.Book.Ref(), Group: cluster.ControlPlaneGroup}})
@@ -262,7 +273,7 @@ func (m *membership) read(ctx workflow.Context) ([]plan.ControlPlane, error) {
 			}
 		}
 	}
-	return all, err
+	return err
 }
 
 // readVIPs sets LacksVIP, so that the control planes that stay can serve the endpoint.

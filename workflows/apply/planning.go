@@ -162,7 +162,9 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	p.PlanProgress.Done = 0
 	configs := p.Cluster.Resolved.ConfigChanged || p.State.NewIssuer || p.drifted(to)
 	p.PlanProgress.Plan = upgradeplan.PlanUpgrade(from, to, p.Cluster.Observed, configs, p.Cluster.Resolved.Rules, *p.Strategy)
-	p.passOverUnreachable(ctx, from, to, configs)
+	if err := p.passOverUnreachable(ctx, from, to, configs); err != nil {
+		return err
+	}
 	if p.isUnchecked() {
 		p.State.Fix = p.fixKind()
 	}
@@ -287,7 +289,7 @@ func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]upgradeplan.
 	out, err := p.Book.CheckUpgrade(ctx, p.Book.Waiting("pre-flight checks", p.Book.Timing().Joined),
 		preflight.CheckUpgradeInput{
 			Ref: p.Book.Ref(), Nodes: nodes, Stages: p.PlanProgress.Plan.Steps(), Last: p.Cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
-			Grows: p.members.lacksControlPlanes(ctx), Leaving: leaving, Drained: drained,
+			Grows: p.members.lacksControlPlanes(ctx), Leaving: leaving, Dead: slices.Concat(p.State.Unreachable, lostPlanes(p.members)), Drained: drained,
 			Runs: upgradeplan.LowestByGroup(p.Cluster.Observed), ConfigsFirst: configsFirst,
 		})
 	if err != nil {
@@ -330,8 +332,11 @@ func (p *planner) groupProblems() []plan.Refusal {
 			out = append(out, plan.Refusal{Field: name, Reason: fmt.Sprintf(format, args...)})
 		}
 		changes := name == cluster.ControlPlaneGroup && p.members.changesControlPlanes() // which may be the fix
+		isLost := name == cluster.ControlPlaneGroup && v.Failure != nil && slices.Contains(lostPlanes(p.members), v.Failure.Machine)
 		switch {
-		case v.Failure != nil && !changes:
+		case isLost && !p.PlanProgress.Plan.IsForWorkers():
+			add("%s has no machine; replace it with: %s", v.Failure.Machine, remedy.Replace(p.Book.Ref().Name, v.Failure.Machine))
+		case v.Failure != nil && !changes && !isLost:
 			add("the group fails: %s (%s); fix the cause and run: %s, or reduce its size",
 				v.Failure.Message, v.Failure.Kind, remedy.ResumeGroup(p.Book.Ref().Name, name))
 			out[len(out)-1].Kind = plan.RefusedUnhealthy

@@ -81,6 +81,7 @@ func (c *Cluster) observe(ctx workflow.Context, stage *wire.PinnedStage, nodes [
 	}
 	for i := range out.Nodes {
 		out.Nodes[i].Former = slices.Contains(former[out.Nodes[i].Group], out.Nodes[i].Machine)
+		out.Nodes[i].Room = c.Resolved.Room[out.Nodes[i].Machine]
 	}
 	return out.Nodes, err
 }

@@ -17,7 +17,8 @@ func (s *Stages) needsTrial() bool {
 
 // beforeTrial records only that a change has begun, so that a revert is accepted if the trial leaves a node unhealthy.
 func (s *Stages) beforeTrial(ctx workflow.Context) error {
-	return s.Cluster.UpdateRecord(ctx, "record that a node tries new network settings", activities.RecordChange{Unfinished: true})
+	return s.Cluster.UpdateRecord(ctx, "record that a node tries new network settings",
+		activities.RecordChange{Unfinished: true, Untouched: s.Cluster.Resolved.Untouched})
 }
 
 // afterTrial returns a function that records the stage, and so ends the trials of this run.

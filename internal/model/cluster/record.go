@@ -78,6 +78,8 @@ type Record struct {
 	Roles Roles `json:"roles,omitzero"`
 	// Pending is what the recorded spec demands and no upgrade has confirmed. An upgrade that was stopped leaves it to the next one.
 	Pending WorkList `json:"pending,omitempty"`
+	// Untouched are the groups for whose nodes the unfinished change has had nothing, also in what it has taken back since.
+	Untouched []string `json:"untouched,omitempty"`
 	// Unverified has "GROUP/CHECK" for each setting of machines that was changed, until a comparison has found the cluster to be as its
 	// spec says. Until then a machine without that setting fails each apply.
 	Unverified []string `json:"unverified,omitempty"`

@@ -25,6 +25,8 @@ type ControlPlane struct {
 	Since time.Time
 	// LacksVIP says that it cannot take the virtual IP address of a cluster on a pool.
 	LacksVIP bool
+	// Room is how many machines its zone of a pool has for control planes, if some zone lacks a spare.
+	Room int
 }
 
 // ControlPlaneState tells how far a control plane is.
@@ -105,8 +107,8 @@ func ControlPlanesToKeep(all []ControlPlane, recorded int) int {
 }
 
 // ControlPlaneToRemove chooses the control plane that goes first: one that has left etcd, then one that has failed, then one with former
-// settings, one whose node is not ready, one that cannot take the virtual IP address, one in the zone that has most of them,
-// one that does not lead etcd, and the youngest. The order of the input does not matter.
+// settings, one whose node is not ready, one that cannot take the virtual IP address, a former one with least Room, one in the zone that has most
+// of them, one that does not lead etcd, and the youngest. The order of the input does not matter.
 func ControlPlaneToRemove(all []ControlPlane) string {
 	var spread Spread
 	for _, c := range all {
@@ -119,6 +121,7 @@ func ControlPlaneToRemove(all []ControlPlane) string {
 			yes(b.Former)-yes(a.Former),
 			yes(b.NotReady)-yes(a.NotReady),
 			yes(b.LacksVIP)-yes(a.LacksVIP),
+			yes(a.Former)*(a.Room-b.Room),
 			spread.compare(b.Zone, a.Zone),
 			yes(a.Leader)-yes(b.Leader),
 			b.Since.Compare(a.Since),

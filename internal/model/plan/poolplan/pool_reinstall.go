@@ -37,6 +37,40 @@ func LowerMins(was, want cluster.Spec) map[string]int {
 	return out
 }
 
+// MoreAlternatives returns those of each node group to which a spec only adds some. Another kind of machine needs a whole change, and so does
+// a zone that the cluster's network lacks.
+func MoreAlternatives(was, want cluster.Spec) map[string][]cluster.Alternative {
+	zones := append([]string{"", was.Cloud.Zone}, plan.ZonesOf(plan.AsGroup(was.ControlPlane))...)
+	for _, g := range was.NodeGroups {
+		_, has := plan.FlavorsAndZones(g)
+		zones = slices.Concat(zones, has)
+	}
+	out := map[string][]cluster.Alternative{}
+	for _, g := range was.NodeGroups {
+		w, _ := plan.GroupNamed(want, g.Name)
+		added := plan.Except(w.Alternatives, g.Alternatives)
+		if len(added) > 0 && len(plan.Except(g.Alternatives, w.Alternatives)) == 0 && plan.MachineSettings(g) == plan.MachineSettings(w) &&
+			!slices.ContainsFunc(added, func(a cluster.Alternative) bool { return !slices.Contains(zones, a.Zone) }) {
+			out[g.Name] = w.Alternatives
+		}
+	}
+	return out
+}
+
+// OtherRepairs returns the setting repair of each group for which a spec has another one than the recorded.
+func OtherRepairs(was, want cluster.Spec) map[string]string {
+	out := map[string]string{}
+	if want.ControlPlane.Repair != was.ControlPlane.Repair {
+		out[cluster.ControlPlaneGroup] = want.ControlPlane.Repair
+	}
+	for _, g := range was.NodeGroups {
+		if w, ok := plan.GroupNamed(want, g.Name); ok && w.Repair != g.Repair {
+			out[g.Name] = w.Repair
+		}
+	}
+	return out
+}
+
 // Resized says what a refused change has recorded.
 func Resized(was, now cluster.Spec) string {
 	var recorded []string
@@ -45,6 +79,12 @@ func Resized(was, now cluster.Spec) string {
 	}
 	if len(LowerMins(was, now)) > 0 {
 		recorded = append(recorded, "the lower min")
+	}
+	if len(MoreAlternatives(was, now)) > 0 {
+		recorded = append(recorded, "the alternatives")
+	}
+	if len(OtherRepairs(was, now)) > 0 {
+		recorded = append(recorded, "the setting repair")
 	}
 	if len(recorded) == 0 {
 		return "nothing was changed"

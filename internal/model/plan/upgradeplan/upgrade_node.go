@@ -66,6 +66,8 @@ type UpgradeNode struct {
 	EvictFor []cluster.Taint `json:"evictFor,omitempty"`
 	// Former says that the machine was made of other settings than its group has, or will have.
 	Former bool `json:"former,omitempty"`
+	// Room is how many machines its zone of a pool has for its group, if some zone lacks a spare. Nodes with most are replaced last.
+	Room int `json:"room,omitempty"`
 }
 
 // Components of Kubernetes that an upgrade changes on nodes, in this order.

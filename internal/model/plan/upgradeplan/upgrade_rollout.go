@@ -56,7 +56,7 @@ type RolloutDecision struct {
 }
 
 // RolloutOrder returns the nodes that need a stage, in the order in which they are changed: control
-// planes by name with the leader of etcd last, then workers by group and name. The order of the input
+// planes by name with the leader of etcd last, then workers by group, Room and name. The order of the input
 // does not matter. With a canary, the first healthy worker comes before all others.
 func RolloutOrder(stage Stage, nodes []UpgradeNode, s UpgradeStrategy) []RolloutNode {
 	items := rolloutNodes(nodes, func(n UpgradeNode) bool { return NeedsStage(n, stage) })
@@ -102,6 +102,7 @@ func compareNodes(a, b UpgradeNode) int {
 		falseFirst(a.Role != cluster.RoleControlPlane, b.Role != cluster.RoleControlPlane),
 		falseFirst(a.Role == cluster.RoleControlPlane && a.Leader, b.Role == cluster.RoleControlPlane && b.Leader),
 		strings.Compare(a.Group, b.Group),
+		a.Room-b.Room,
 		strings.Compare(a.Name, b.Name),
 		strings.Compare(a.Machine, b.Machine),
 	)

@@ -26,7 +26,7 @@ type Demand struct {
 }
 
 // Spares reports whether a change needs none of the nodes that do not answer. rest is the plan for the others. A node is needed for what it has
-// to get, and while an unfinished change may be what has silenced it. A control plane is also needed for each stage, and for other members of etcd.
+// to get, and while an unfinished change may be what has silenced it. A control plane is also needed for other members of etcd.
 func (d Demand) Spares(nodes []UpgradeNode, rest UpgradePlan) bool {
 	planes := slices.DeleteFunc(slices.Clone(nodes), func(n UpgradeNode) bool { return n.Role != cluster.RoleControlPlane })
 	all := len(planes)
@@ -41,7 +41,7 @@ func (d Demand) needs(n UpgradeNode, rest UpgradePlan) bool {
 	for _, s := range rest.Stages {
 		if s.Kind != StageMachines {
 			running = true
-			own = own || s.Kind != StageConfig || slices.ContainsFunc(s.Nodes, func(o RolloutNode) bool { return o.Group == n.Group })
+			own = own || slices.ContainsFunc(s.Nodes, func(o RolloutNode) bool { return o.Group == n.Group })
 		}
 	}
 	unfinished := d.Unfinished && !slices.Contains(d.Untouched, n.Group)
@@ -50,10 +50,17 @@ func (d Demand) needs(n UpgradeNode, rest UpgradePlan) bool {
 		return false
 	case d.Versions, d.InPlace, running && (unfinished || d.Pool || rest.RaisesVersions()):
 		return true
-	case n.Role == cluster.RoleControlPlane && (d.Planes || len(rest.Stages) > 0):
+	case n.Role == cluster.RoleControlPlane && d.Planes:
 		return true
 	}
 	return !n.Former && (own || unfinished)
+}
+
+// IsForWorkers reports whether a plan leaves the control planes as they are.
+func (p UpgradePlan) IsForWorkers() bool {
+	return !p.RaisesVersions() && !slices.ContainsFunc(p.Stages, func(s StagePlan) bool {
+		return slices.ContainsFunc(s.Nodes, func(n RolloutNode) bool { return n.Role == cluster.RoleControlPlane })
+	})
 }
 
 // WithMachinesOf returns a plan with the stage of another one that replaces machines, which needs no answer of their nodes.

@@ -49,7 +49,9 @@ func TestDemandSpares(t *testing.T) {
 		"it is replaced, unfinished":        {"a1", true, Demand{Unfinished: true}, stageFor(StageMachines, "a"), true},
 		"it is reinstalled":                 {"a1", true, Demand{InPlace: true}, stageFor(StageMachines, "a"), false},
 		"a control plane, and settings":     {"c1", false, Demand{}, none, true},
-		"a control plane, and a stage":      {"c1", false, Demand{}, configOfB, false},
+		"a control plane, and worker nodes": {"c1", false, Demand{}, configOfB, true},
+		"a control plane, and another one":  {"c1", false, Demand{}, stageFor(StageConfig, "c"), false},
+		"the image of another group":        {"a1", false, Demand{Groups: []string{"b"}}, stageFor(StageTalos, "b"), true},
 		"a control plane, and more of them": {"c1", false, Demand{Planes: true}, none, false},
 		"it leaves before an upgrade":       {"c1", false, Demand{Versions: true, Leaving: []string{"c1", "c2"}}, stageFor(StageTalos, "c"), true},
 	} {
