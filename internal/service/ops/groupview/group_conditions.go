@@ -137,7 +137,10 @@ func Summary(s api.GroupStatus, now time.Time) []string {
 		out = append(out, NodesUnreadable(s).What)
 	}
 	for _, c := range s.Conditions {
-		if c.Status == health.False && !hasOwnProblem(c) && !slices.Contains(out, c.Message) {
+		told := slices.ContainsFunc(s.Members, func(m api.GroupMember) bool {
+			return c.Node != "" && m.Name == c.Node && (m.Phase == api.MemberFailed || m.Degraded() && c.Type == health.MachineRunning)
+		})
+		if c.Status == health.False && !hasOwnProblem(c) && !told {
 			out = append(out, c.Message)
 		}
 	}

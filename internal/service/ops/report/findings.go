@@ -11,7 +11,7 @@ type Findings struct {
 	Problems []Problem
 	// Notes tell of what is wrong, and stops nothing.
 	Notes []Problem
-	// Unknown has a line for each type that is not known, unless another has the same.
+	// Unknown has a line for each type that is not known. One line stands for all types of a node that have the same reason.
 	Unknown []string
 }
 
@@ -21,7 +21,9 @@ func (f *Findings) Add(group string, all health.Conditions) {
 	for _, c := range all {
 		switch {
 		case c.Status == health.Unknown:
-			unknown = append(unknown, c)
+			if c.Node == "" || !slices.ContainsFunc(unknown, func(o health.Condition) bool { return o.Node == c.Node && o.Reason == c.Reason }) {
+				unknown = append(unknown, c)
+			}
 		case c.Status == health.True:
 		case c.IsWarning():
 			f.Notes = append(f.Notes, ProblemOf(group, c))
@@ -30,9 +32,7 @@ func (f *Findings) Add(group string, all health.Conditions) {
 		}
 	}
 	for _, c := range unknown.ByType() {
-		if !slices.Contains(f.Unknown, c.Message) {
-			f.Unknown = append(f.Unknown, c.Message)
-		}
+		f.Unknown = append(f.Unknown, c.Message)
 	}
 }
 
