@@ -15,7 +15,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// problems returns the problems of a cluster: first missing workers, then the last run and what is left, then the groups.
+// problems returns the problems of a cluster: first missing workers, then what is down, the last run and what is left, then the groups.
 func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	if s.Phase == cluster.PhaseReleased {
 		return s.releaseProblems()
@@ -35,12 +35,13 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	if s.Upgrade == nil {
 		out = append(out, s.PauseProblem(name)...)
 	}
+	leading := len(out)
 	out = slices.Concat(out, s.Owner.RolloutOrNone().Problems, nodeWorkProblems(name, s.NodeWork), s.lastRun())
 	switch {
 	case s.Upgrade != nil:
 		if s.Upgrade.Blocked != "" {
 			out = append(out, report.Problem{
-				Node: blockedNode(*s.Upgrade).Name, What: "Blocked: " + s.Upgrade.Blocked, Do: unblockAdvice(name, *s.Upgrade),
+				Node: blockedNode(*s.Upgrade).Name, What: "Blocked: " + s.Upgrade.Blocked, Do: unblockAdvice(name, *s.Upgrade, s.isHeldByLoss(now)),
 				Actions: unblockActions(*s.Upgrade),
 			})
 		}
@@ -58,11 +59,13 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 		out = slices.Concat(out, s.backupProblem(now), s.failedBackups(false))
 	}
 	if s.lacksControlPlanes() {
+		s.causesFirst(out[leading:], now)
 		return out // no group can work
 	}
 	if out = append(out, s.ofGroups...); s.Phase != cluster.PhaseDeleting {
 		out = append(out, s.Owner.Problems()...)
 	}
+	s.causesFirst(out[leading:], now)
 	return slices.Concat(out, s.typos, s.loss, openEndpoint(s.record), lacksIsolation(s), lacksRoles(s.record))
 }
 
@@ -112,13 +115,17 @@ func openEndpoint(rec cluster.Record) []report.Problem {
 	return nil
 }
 
-// unblockAdvice lists the ways out of a blocked upgrade, the cheapest first.
-func unblockAdvice(name string, s api.UpgradeStatus) remedy.Remedy {
-	do := "retry: " + remedy.Resume(name)
+// unblockAdvice lists the ways out of a blocked upgrade, the cheapest first. A retry does not help while a node is down.
+func unblockAdvice(name string, s api.UpgradeStatus, nodeDown bool) remedy.Remedy {
+	do, stop := "retry: "+remedy.Resume(name), "stop the upgrade: "+remedy.Cancel(name)
 	if node, ok := nodeToSkip(s); ok {
 		do += "; skip the node: " + remedy.SkipNode(name, node)
 	}
-	do += "; stop the upgrade: " + remedy.Cancel(name)
+	if nodeDown {
+		do = "to repair a node that stays down, first " + stop + "; if all are back, " + do
+	} else {
+		do += "; " + stop
+	}
 	if s.Work == api.WorkReplace { // the cloud may not have the new machines
 		do += "; keep the previous machines: " + remedy.Cancel(name) + ", then " + remedy.ApplyEdited(remedy.File) + " with their settings"
 	}

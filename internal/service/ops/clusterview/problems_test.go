@@ -66,7 +66,7 @@ func TestWhatCountsAsTrouble(t *testing.T) {
 	gone.Members[0].Phase, gone.Members[0].Note = api.MemberFailed, "the machine was deleted in the cloud"
 	want := []report.Problem{{
 		Group: "cp", Node: "demo-cp-aaaa0", What: "demo-cp-aaaa0: the machine was deleted in the cloud", Do: "replace it: ichor replace demo demo-cp-aaaa0",
-		Actions: []report.Action{{Kind: report.ActionReplace, Group: "cp", Node: "demo-cp-aaaa0"}},
+		Actions: []report.Action{{Kind: report.ActionReplace, Group: "cp", Node: "demo-cp-aaaa0"}}, Down: gone.Members[0].Since,
 	}}
 	if diff := cmp.Diff(want, problemsOfGroup(gone, opstest.T0)); diff != "" {
 		t.Errorf("a control plane that was deleted in the cloud (-want +got):\n%s", diff)
@@ -117,7 +117,7 @@ func TestOnlyNodesThatMayBeSkippedAreAdvised(t *testing.T) {
 	} {
 		s := api.UpgradeStatus{Stage: tc.stage, Work: tc.work, Plan: upgradeplan.UpgradePlan{Stages: stages}}
 		s.Nodes = []api.NodeRoll{{RolloutNode: upgradeplan.RolloutNode{Name: "a", Role: tc.role, State: upgradeplan.RolloutRunning}, Blocked: true}}
-		if got := unblockAdvice("demo", s); strings.Contains(string(got), "skip-node demo a;") != tc.want {
+		if got := unblockAdvice("demo", s, false); strings.Contains(string(got), "skip-node demo a;") != tc.want {
 			t.Errorf("%s: %s", name, got)
 		}
 	}

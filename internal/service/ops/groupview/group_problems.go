@@ -25,13 +25,19 @@ func NodesUnreadable(s api.GroupStatus) report.Problem {
 		}
 	}
 	do := "check its control planes: " + remedy.Group(s.Cluster.Name, cluster.ControlPlaneGroup)
-	if s.Standalone {
+	switch isPool := catalog.Of(s.Cloud).NoPowerControl; {
+	case s.Standalone:
 		do = "check the cluster's control planes, and the workers' network path to them"
-	} else if catalog.Of(s.Cloud).NoPowerControl && !slices.ContainsFunc(s.Faults, live.MachineFault.OfHardware) { // no cloud will report that they are gone
-		do += "; if their machines are dead or have lost their configs, correct the pool, and restore the cluster " +
-			"(with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name).WithFile(true)
+	case !isPool && s.Role == cluster.RoleControlPlane: // only their group knows whether a database is the cause
+		do = "start control planes that are stopped, and reboot those that hang; if most of them stay down, " + restoreAdvice(s) + "; to " + do
+	case isPool && !slices.ContainsFunc(s.Faults, live.MachineFault.OfHardware): // no cloud will report that they are gone
+		do += "; if their machines are dead or have lost their configs, correct the pool, and " + restoreAdvice(s).WithFile(true)
 	}
-	return report.Problem{What: "the Kubernetes API has not answered since " + since + ", so the state of the nodes is unknown", Do: do}
+	return report.Problem{What: "the Kubernetes API has not answered since " + since + ", so the state of the nodes is unknown", Do: do, Down: s.Silent}
+}
+
+func restoreAdvice(s api.GroupStatus) remedy.Remedy {
+	return "restore the cluster (with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name)
 }
 
 // recoveryAdvice is the remedy for a machine that was ready. No command replaces machines of a
@@ -64,10 +70,7 @@ func replaceAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
 // controlPlaneAdvice is the remedy for a control plane that does not come back. A replacement needs the quorum of the others, and a restore
 // needs proof that it is lost, which only the cloud gives. The only control plane has neither while its machine runs, unless it has a replica.
 func controlPlaneAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
-	return map[report.ActionKind]remedy.Remedy{
-		report.ActionRestore: "restore the cluster (with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name),
-		report.ActionReplace: replaceAdvice(s, m),
-	}[controlPlaneAction(s, m)]
+	return map[report.ActionKind]remedy.Remedy{report.ActionRestore: restoreAdvice(s), report.ActionReplace: replaceAdvice(s, m)}[controlPlaneAction(s, m)]
 }
 
 func controlPlaneAction(s api.GroupStatus, m api.GroupMember) report.ActionKind {
@@ -109,11 +112,13 @@ func (c Cluster) nodesDown(s, planes api.GroupStatus) (out []report.Problem) {
 	for _, m := range s.Members {
 		switch down := m.Conditions.Failing(health.NodeReady); {
 		case m.Phase == api.MemberFailed && s.Role == cluster.RoleControlPlane:
-			out = append(out, report.Problem{Group: s.Group, Node: m.Name, What: failureText(m), Do: c.recovery(s, planes, m), Actions: nodeActions(s, m)})
+			out = append(out, report.Problem{
+				Group: s.Group, Node: m.Name, What: failureText(m), Do: c.recovery(s, planes, m), Actions: nodeActions(s, m), Down: m.Since,
+			})
 		case len(down) > 0:
 			p := report.ProblemOf(s.Group, down[0])
 			if m.CloudState == cloud.MachineStopped || !planes.InOutage() {
-				p.Actions = nodeActions(s, m)
+				p.Actions, p.Down = nodeActions(s, m), down[0].Since
 			}
 			out = append(out, p)
 		}
@@ -131,9 +136,9 @@ func (c Cluster) silence(groups []api.GroupStatus, planes api.GroupStatus) []rep
 		if planes.Database.Replica.Generation > 0 {
 			known = "; the control plane runs"
 		}
-		return []report.Problem{{What: NodesUnreadable(planes).What + known, Do: do}}
+		return []report.Problem{{What: NodesUnreadable(planes).What + known, Do: do, Down: planes.Silent}}
 	}
-	for _, s := range groups {
+	for _, s := range append([]api.GroupStatus{planes}, groups...) {
 		if s.Store != "" || s.APISilent() && !c.LockedOut {
 			return []report.Problem{NodesUnreadable(s)}
 		}

@@ -3,6 +3,7 @@ package report
 
 import (
 	"slices"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 )
@@ -20,6 +21,8 @@ type Problem struct {
 	Actions []Action `json:"actions,omitempty"`
 	// Waits says that nothing is broken: a person has asked for a pause, which only a person ends.
 	Waits bool `json:"waits,omitempty"`
+	// Down is since when its node is down or, without a node, the Kubernetes API; zero for other problems.
+	Down time.Time `json:"-"`
 }
 
 // String returns the problem and its remedy on one line.
