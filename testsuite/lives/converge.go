@@ -226,7 +226,7 @@ func (l *Life) Differs() string {
 			return m.Name + " gets another config at its next boot"
 		case m.Group == Workers && !strings.Contains(m.BootConfig, f.Settings(Workers)[1]):
 			return m.Name + " has not booted with its environment"
-		case m.Group == Workers && m.Flavor != Flavors[f.Flavor]:
+		case m.Group == Workers && m.Flavor != f.flavorOf(Workers):
 			return m.Name + " has the flavor " + m.Flavor
 		}
 	}

@@ -147,7 +147,7 @@ func (g *ledger) judgeByGroup(e world.Event) string {
 	}
 	h, group, limit := g.of(e.Machine), GroupOf(e.Machine), "since nobody has asked for it"
 	for _, c := range g.recent {
-		replaces := group == Workers && h.flavor != Flavors[c.file.Flavor]
+		replaces := group == Workers && h.flavor != c.file.flavorOf(Workers)
 		if !replaces && c.sizes[group] <= c.file.most(group) {
 			continue
 		}

@@ -15,6 +15,7 @@
 //   - a command that sets or lifts a limit: a case in typed (ledger.go), by which disruptions.go judges.
 //
 // In every fifth life the source has waves and two more clusters: steps_waves_test.go has their steps, and turns.go their invariants.
+// Some have two faults at once, after which people follow the first advice (first_advice.go), and some have zones (zones.go).
 //
 // Without settings a few fixed seeds run. LIVES=200 runs the seeds 1 to 200, and FIRST or RAPID_SEED names another first one.
 // CLOUD=machines runs them on a pool (pool_life.go).

@@ -60,8 +60,8 @@ type File struct {
 	Translated bool
 	// Pool takes the machines from lifePool.
 	Pool bool
-	// racks spreads the groups on that pool over racksOf.
-	racks bool
+	// Zones spreads the groups over racksOf on that pool, and otherwise over CloudZones.
+	Zones bool
 	// volumeKey, unless empty, gives each node an encrypted volume. ephemeral limits EPHEMERAL on control planes and worker nodes, unless 0.
 	volumeKey string
 	Ephemeral [2]int
@@ -219,6 +219,9 @@ spec:
 	}
 	if f.Translated {
 		text = strings.Replace(text, "provider: cloudscale", "provider: openstack", 1)
+	}
+	if f.Zones {
+		text = f.inZones(text)
 	}
 	if f.Pool {
 		text = f.onPool(text)

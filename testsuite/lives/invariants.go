@@ -43,7 +43,7 @@ func (l *Life) Check() {
 	}
 	l.seen.events, l.seen.operations = len(events), len(operations)
 	l.checkBudget()
-	l.racks.check(l)
+	l.zones.check(l)
 	l.checkForecast()
 }
 

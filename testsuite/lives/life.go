@@ -65,9 +65,10 @@ type Life struct {
 	OnPool   bool
 	PoolText string
 	mended   map[string]bool
-	// hasRacks says that its groups are spread over racks.
-	hasRacks bool
-	racks    *racks
+	// hasZones says that its groups are spread over racks, or over zones of a cloud. soldOut is a zone or a flavor of that.
+	hasZones bool
+	zones    *zones
+	soldOut  string
 	// small is nil unless that pool has no spare. heeded is when people last followed the advice for it.
 	small  *smallPool
 	heeded time.Time
@@ -98,6 +99,10 @@ type Life struct {
 	Poisoned bool
 	faults   map[world.Fault]bool
 	Dead     map[string]bool
+	// stopped are those of them that people can start.
+	stopped map[string]bool
+	// twoFaults says that a random life has two faults at once.
+	twoFaults bool
 	// storesData says that a random life risks the data of worker nodes.
 	storesData bool
 	// alarms says that a random life may have alarms of etcd.
@@ -132,7 +137,7 @@ func NewLife(t *testing.T, random *rapid.T) *Life {
 	l := &Life{
 		T: t, random: random, Temporal: temporal.New(t), World: world.New(t),
 		Commits: map[string]File{}, approved: map[File]bool{}, faults: map[world.Fault]bool{}, Dead: map[string]bool{},
-		volumes: map[string]bool{}, mended: map[string]bool{}, seen: seen{machines: map[string]bool{}},
+		volumes: map[string]bool{}, mended: map[string]bool{}, stopped: map[string]bool{}, seen: seen{machines: map[string]bool{}},
 	}
 	l.Options.Identity = installation.Identity("ichor-worker", l.World.Store().Location())
 	l.Must(codec.StrictOptions(&l.Options, nil, codec.Accept))

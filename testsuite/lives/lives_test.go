@@ -70,7 +70,7 @@ func runLife(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *total
 	l := NewLife(t, random)
 	l.storesData = seed%10 == 2
 	l.alarms, l.moves = hasAlarms(seed), hasMoves(seed) && !onPool
-	l.losses, l.hasRacks = hasLosses(seed), seed%3 == 1
+	l.losses, l.twoFaults, l.hasZones = hasLosses(seed), hasTwoFaults(seed), hasZones(seed, onPool)
 	if l.OnPool = onPool; seed%wavesEvery == 0 && !onPool {
 		l.waves = newDrawnWaves(l)
 		defer func() { sum.waves.add(l.waves.counts) }()

@@ -44,8 +44,9 @@ func (l *Life) ProvidePool() {
 		return
 	}
 	pool := lifePool()
-	if l.File.racks = l.hasRacks; l.hasRacks {
-		l.racks = newRacks(pool.Spec.Machines)
+	if l.File.Zones = l.hasZones; l.hasZones {
+		intoRacks(pool.Spec.Machines)
+		l.zones = newZones(pool.Spec.Machines)
 	}
 	for i := range pool.Spec.Machines {
 		m := &pool.Spec.Machines[i]
@@ -68,10 +69,6 @@ func (l *Life) writePool(pool cluster.Pool) {
 
 // onPool turns the text of a file into that for a pool.
 func (f File) onPool(text string) string {
-	if f.racks {
-		zones := func(group string) string { return "zones: [" + strings.Join(racksOf[group], ", ") + "], " }
-		text = strings.NewReplacer("controlPlane: {", "controlPlane: {"+zones(Planes), "{name: worker, ", "{name: worker, "+zones(Workers)).Replace(text)
-	}
 	return strings.NewReplacer(
 		`provider: cloudscale, zone: lpg1, credentials: "env:TOKEN"`, "provider: machines, pool: {file: "+PoolFile+"}",
 		"loadBalancer: {}", "vip: 10.200.0.200", "  cloudControllerManager: none\n", "",

@@ -52,6 +52,7 @@ var steps = []step{
 	{func(l *Life) int { return 1 + When(l.File.Limits.Window.Length > 0, 2) }, (*Life).WeekPasses},
 	{func(l *Life) int { return When(l.Steady && !l.OnPool, 3) }, (*Life).claimVolume},
 	{func(l *Life) int { return When(l.small != nil && !l.Poisoned && len(l.Dead) == 0, 16) }, (*Life).hardwareFails},
+	{mayHaveTwoFaults, (*Life).twoFaultsStrike},
 	{mayMoveWorker, (*Life).workerMoves},
 	{mayMoveNodes, (*Life).nodesMove},
 	{mayReinstall, (*Life).reinstall},
@@ -102,6 +103,10 @@ func (l *Life) begin(datastore string) {
 		Planes: oneOf(l, 1, 3, 3), Max: 3, Batch: oneOf(l, true, true, false), Talos: oneOf(l, 0, 0, 0, 2), Private: oneOf(l, true, false, false, false),
 	}
 	l.ProvideDatastore(datastore)
+	if l.hasZones && !l.OnPool {
+		l.File.Zones, l.File.Private = true, false
+		l.WatchZones()
+	}
 	if l.OnPool {
 		l.ProvidePool()
 		l.File.Pool, l.File.Private = true, false
