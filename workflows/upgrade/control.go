@@ -307,7 +307,7 @@ func (c *Control) awaitWindow(ctx workflow.Context) error {
 // WaitForOperator blocks the upgrade until an operator resumes it, which retries failed nodes,
 // skips the failed nodes, or cancels.
 func (c *Control) WaitForOperator(ctx workflow.Context, why string) error {
-	seen, skipped := c.Book.Resumed, len(c.State.Skipped)
+	seen, skipped, accepted := c.Book.Resumed, len(c.State.Skipped), len(c.PlanProgress.accepted)
 	advice := adviser{c}.wayOut(ctx, c.PlanProgress.firstFailed())
 	if failed := c.PlanProgress.FailedNodes(); failed != "" {
 		why += " (" + failed + ")"
@@ -316,7 +316,7 @@ func (c *Control) WaitForOperator(ctx workflow.Context, why string) error {
 	c.Page(ctx)
 	err := workflow.Await(ctx, func() bool {
 		// Skipping the last failed node also ends the wait.
-		return c.Book.Resumed > seen || len(c.State.Skipped) > skipped && c.PlanProgress.FailedNodes() == ""
+		return c.Book.Resumed > seen || len(c.State.Skipped) > skipped && c.PlanProgress.FailedNodes() == "" || len(c.PlanProgress.accepted) > accepted
 	})
 	c.Book.Blocked = ""
 	if err == nil && c.Book.Resumed > seen {

@@ -59,11 +59,13 @@ func (c *Control) AwaitNoWorse(ctx workflow.Context, spared []string) error {
 	for {
 		out, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Waiting("conditions of the changed nodes", c.Book.Timing().Joined/3), runbook.A.Watch.VerifyNodes,
 			watch.VerifyNodesInput{
-				Ref: c.Book.Ref(), Baselines: c.State.Baselines, Earlier: true, Corrective: c.State.Fix != "", Spared: spared, Accepted: c.State.Skipped,
+				Ref: c.Book.Ref(), Baselines: c.State.Baselines, Earlier: true, Corrective: c.State.Fix != "", Spared: spared,
+				Accepted: slices.Concat(c.State.Skipped, c.PlanProgress.accepted),
 			})
 		switch kind := runbook.KindOf(err); {
 		case kind != fault.NotYet && kind != fault.Unavailable && kind != fault.Ambiguous:
 			c.keepBaselines(out.Successors...)
+			c.PlanProgress.accepted = nil // the record has forgotten them, and their next turns count again
 			return err
 		case c.Book.Cancelled():
 			return temporal.NewCanceledError()

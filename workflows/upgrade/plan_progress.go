@@ -22,8 +22,10 @@ type PlanProgress struct {
 	// nodes are those of the current rollout, and changed says that it has to look at them again.
 	nodes   []*rollingNode
 	changed bool
-	// worse says that the run is blocked by a node whose turn is past.
-	worse bool
+	// worse says that the run is blocked by a node whose turn is past. accepted are the machine ids of those that may stay so, although
+	// they cannot be skipped.
+	worse    bool
+	accepted []string
 }
 
 // Enter makes the first stage that is not done the current one, and returns it with the name of its step.

@@ -19,6 +19,9 @@ func (s skipper) validate(name string) error {
 	if name == "" {
 		return runbook.Fail(fault.Invalid, "node: is required")
 	}
+	if s.onlyAccepts(name) {
+		return nil
+	}
 	if err := s.validateOlderAPI(name); err != nil {
 		return err
 	}
@@ -67,9 +70,19 @@ func (s skipper) validateOlderAPI(name string) error {
 	return nil
 }
 
+// onlyAccepts reports whether the request is about the fault of a control plane that still needs its next turns.
+func (s skipper) onlyAccepts(name string) bool {
+	return s.PlanProgress.worse && s.validateOlderAPI(name) != nil
+}
+
 // skip skips a node, in the current and all later stages.
 func (s skipper) skip(name string) string {
 	id, _ := s.Cluster.identify(name)
+	if s.onlyAccepts(name) {
+		s.PlanProgress.accepted = append(s.PlanProgress.accepted, id)
+		s.State.Baselines = slices.DeleteFunc(s.State.Baselines, func(b cluster.NodeBaseline) bool { return b.Node.MachineID == id })
+		return s.Cluster.NameOf(id) + " is accepted as it is; it is not skipped, since its API server has to be upgraded"
+	}
 	if n := s.PlanProgress.findNode(name); n != nil {
 		id = n.Machine
 		switch n.State {
