@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -27,28 +28,33 @@ func (Machines) Health(ctx context.Context, bundle secrets.Value, address string
 			return out, err
 		}
 		out.Stage = status.Stage
-		if out.Uptime, err = uptime(ctx, n.system); err != nil {
-			return out, err
-		}
-		booted, err := n.bootTime(ctx)
-		if err != nil {
-			return out, err
-		}
-		if out.Down, err = downServices(ctx, n.system, booted.Add(out.Uptime)); err != nil {
-			return out, err
-		}
-		if err = volumeStates(ctx, n.system, booted.Add(out.Uptime), &out); err != nil {
-			return out, err
-		}
-		if out.System, err = runningSystem(ctx, n.system); err != nil {
-			return out, err
-		}
-		if out.Links, err = namedLinks(ctx, n.system); err != nil {
+		// Callers allow a few seconds, and each call costs a round trip.
+		var beside sync.WaitGroup
+		var ofImage, ofLinks error
+		beside.Go(func() { out.System, ofImage = runningSystem(ctx, n.system) })
+		beside.Go(func() { out.Links, ofLinks = namedLinks(ctx, n.system) })
+		err = servicesAndVolumes(ctx, n.system, &out)
+		beside.Wait()
+		if err = cmp.Or(err, ofImage, ofLinks); err != nil {
 			return out, err
 		}
 		out.BootID, err = n.bootID(ctx)
 		return out, err
 	})
+}
+
+func servicesAndVolumes(ctx context.Context, n *system, out *live.NodeHealth) (err error) {
+	if out.Uptime, err = uptime(ctx, n); err != nil {
+		return err
+	}
+	booted, err := n.bootTime(ctx)
+	if err != nil {
+		return err
+	}
+	if out.Down, err = downServices(ctx, n, booted.Add(out.Uptime)); err != nil {
+		return err
+	}
+	return volumeStates(ctx, n, booted.Add(out.Uptime), out)
 }
 
 func runningSystem(ctx context.Context, n *system) (out cluster.System, err error) {

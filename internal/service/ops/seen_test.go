@@ -6,6 +6,7 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	commonpb "go.temporal.io/api/common/v1"
@@ -91,11 +92,15 @@ func TestRecordsAreReadWithoutTemporal(t *testing.T) {
 	if err != nil || s.Health != report.StateUnknown || !s.WaitsForPerson || !reflect.DeepEqual(s.Problems[0].Actions, want) {
 		t.Errorf("%+v, %v", s, err)
 	}
-	const warnings = 3 // of Temporal, the mirror and the recovery key
 	for team, n := range map[string]int{"shop": 1, "bank": 0} {
 		l, err := ListClusters.Call(t.Context(), via, ListQuery{Within: &Scope{Labels: []map[string]string{{"team": team}}}})
-		if err != nil || len(l.Clusters) != n || len(l.Notices) != n*warnings {
+		if err != nil || len(l.Clusters) != n || len(l.Notices) != n { // that of Temporal
 			t.Errorf("team %s: %+v, %v", team, l, err)
+		}
+		for _, row := range l.Clusters {
+			if !reflect.DeepEqual(row.Problems, s.Problems) || !strings.Contains(row.Problem, "the store has no mirror") {
+				t.Errorf("the list has the problems %+v, and the status %+v", row.Problems, s.Problems)
+			}
 		}
 	}
 }

@@ -96,7 +96,7 @@ func (f filter) apply(answer any) {
 			return f.hidden[c.Name] || !f.rights.Sees(access.Cluster{Name: c.Name, Labels: c.Labels})
 		})
 		for i, c := range a.Clusters {
-			a.Clusters[i].Problems = fitted(f, c.Problems)
+			a.Clusters[i].Problems, a.Clusters[i].Notes = fitted(f, c.Problems), fitted(f, c.Notes)
 		}
 	case *ops.GroupList:
 		a.Warned = f.ofList(a.Warned)

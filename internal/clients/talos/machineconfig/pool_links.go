@@ -56,6 +56,9 @@ func NamedLinks(cfg coreconfig.Provider, links []live.Link) (out []live.NamedLin
 	isUp := func(l configuredLink) bool { return f.fault(l) == "" }
 	var needed []string
 	for _, a := range settings.Static {
+		if !a.Addr().IsGlobalUnicast() { // links lacks a virtual one with no other address, such as the kernel's dummy0
+			continue
+		}
 		if below := f.uncreated([]configuredLink{a.configuredLink}, nil); !isUp(a.configuredLink) && !slices.ContainsFunc(below, isUp) {
 			for _, l := range below {
 				needed = append(needed, l.id())

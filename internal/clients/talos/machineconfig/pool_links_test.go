@@ -42,6 +42,7 @@ func TestNamedLinks(t *testing.T) {
 		"none":                   {device("interface: lo, " + older), ""},
 		"another name of a link": {doc("Link", "enp1s0", address), "enp1s0"},
 		"a missing link":         {doc("Link", "ens18", address), "ens18 no-link!"},
+		"a link-local address":   {device("interface: dummy0, addresses: [169.254.2.53/32]"), "dummy0 no-link"},
 		"leases":                 {doc("DHCPv4", "eth1", "") + doc("DHCPv4", "eth2", ""), "eth1 link-down, eth2 no-link"},
 		"switched off":           {doc("Link", "eth1", "up: false, "+address), ""},
 		"ignored":                {device("interface: eth1, ignore: true"), ""},
