@@ -26,7 +26,7 @@ func (s GroupStatus) ReadTooOld(now time.Time) bool {
 func (s GroupStatus) Observed(alerted []string, now time.Time) health.Group {
 	g := health.Group{
 		Cluster: s.Cluster.Name, Name: s.Group, ControlPlanes: s.Role == cluster.RoleControlPlane, Pool: s.Cloud.HasPool(), Foreign: s.Standalone,
-		Observations: s.Observations, Silent: s.Silent, Store: s.Store, Blocked: s.Blocked, Strays: s.Unknown, Alerted: alerted,
+		Observations: s.Observations, Silent: s.Silent, Store: s.Store, Blocked: s.Blocked, Strays: s.Unknown, Alerted: alerted, CloudUnread: s.CloudUnread,
 		Shortage: s.shortage(slices.Contains(alerted, health.KeyShortage), now), Zones: s.Zones, Changing: len(s.Members) != s.Target,
 	}
 	for _, m := range s.Members {

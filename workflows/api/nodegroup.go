@@ -205,6 +205,8 @@ type GroupStatus struct {
 	Waits []Wait `json:"waits,omitempty"`
 	// Unknown are machines with the group's tags that it did not create. It does not change them.
 	Unknown []string `json:"unknown,omitempty"`
+	// CloudUnread is the error of the last comparison with the cloud, if that has not answered.
+	CloudUnread string `json:"cloudUnread,omitempty"`
 	// Requests are the results of the last requests, newest last.
 	Requests []ScaleResult `json:"requests,omitempty"`
 	// Refused are the last signals that were not understood, or that could not end the group, newest last.

@@ -118,6 +118,10 @@ type GroupState struct {
 	Paused   *PauseStatus   `json:"paused,omitempty"`
 	Backoff  *BackoffStatus `json:"backoff,omitempty"`
 	Unknown  []string       `json:"unknown,omitempty"` // sorted
+
+	// CloudUnread is that of GroupStatus.
+	CloudUnread string `json:"cloudUnread,omitempty"`
+
 	// Settled says that all first members have been ready. From then on the group replaces failed
 	// members; before that a failure ends the provisioning of the cluster.
 	Settled bool `json:"settled,omitempty"`

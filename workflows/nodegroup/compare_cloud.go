@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -52,9 +53,13 @@ func (c *comparison) compareWithCloud(now time.Time) {
 			Cloud: c.in.Cloud, Owner: c.owner(), Kube: c.kubeTarget(), Known: known, Account: c.CloudContext.Account, Models: c.template.models(),
 		}}
 		out, err := runbook.Call(ctx, &c.Caller, c.Short("compare with the cloud"), runbook.A.Watch.InspectGroup, began.input)
-		if err == nil {
+		switch kind := runbook.KindOf(err); {
+		case err == nil:
 			out.Unknown = slices.DeleteFunc(out.Unknown, func(machine cloud.Machine) bool { return c.deletedSince(members, machine) })
 			c.handleComparison(ctx, out, now)
+		case ctx.Err() != nil, runbook.NoWorkerAnswered(err), c.state.Store != "": // the cloud was not asked
+		case (kind == fault.Unavailable || kind == fault.RateLimited) && runbook.Since(ctx, runbook.Release3):
+			c.state.CloudUnread = runbook.MessageOf(err)
 		}
 		began.observed = out.Observed
 		c.noteCleanCheck(began, err == nil && out.Agrees())
@@ -78,7 +83,7 @@ func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGro
 	if out.Unseen == "" && looked.After(c.state.Read) {
 		c.state.Read = looked
 	}
-	c.state.Unknown = nil
+	c.state.Unknown, c.state.CloudUnread = nil, ""
 	for _, machine := range out.Unknown {
 		switch {
 		case c.member(machine.Ref.ID) != nil || machine.State == cloud.MachineDeleting:

@@ -22,7 +22,7 @@ func (g *group) status() api.GroupStatus {
 		Store: g.state.Store, Watched: g.watchBegan, Waits: g.waits.Causes(), Observations: observationsOf(g), Conditions: g.state.Conditions,
 		// The comparison with the cloud reads the nodes, too, and is all that is known when a watch has just begun.
 		Read: g.lastRead(), ReadLife: g.Timing().Reconcile + missedReads*max(g.Timing().Nodes, time.Minute),
-		Adopting: g.adopting || g.isNew && g.in.Resumed && g.in.Standalone == nil,
+		Adopting: g.adopting || g.isNew && g.in.Resumed && g.in.Standalone == nil, CloudUnread: g.state.CloudUnread,
 	}
 	if g.state.ZonesGuessed {
 		s.Zones = nil // no verdict rests on a guess

@@ -32,8 +32,8 @@ type Group struct {
 	Store  string
 	// Stale says why its reads have stopped; empty while they go on.
 	Stale string
-	// Blocked says why the cloud refuses all its calls.
-	Blocked string
+	// Blocked says why the cloud refuses all its calls, and CloudUnread why it has not answered.
+	Blocked, CloudUnread string
 	// Shortage is nil unless it lacks machines that it has failed to create.
 	Shortage *Shortage
 	// Strays are machines with its tags that it did not create.
@@ -147,6 +147,9 @@ func (g Group) machineSupply() (out Conditions) {
 	if g.Blocked != "" {
 		out = append(out, because(GroupBlocked, "blocked", fmt.Sprintf("node group %s is blocked: %s", g.Name, g.Blocked)).
 			advise("It cannot create, repair or delete machines until it is resumed.", remedy.ResumeGroup(g.Cluster, g.Name)))
+	}
+	if g.CloudUnread != "" {
+		out = append(out, notRead("the state of the machines is not known, since the cloud does not answer: "+g.CloudUnread, MachineRunning)...)
 	}
 	if s := g.Shortage; s != nil {
 		c := because(CannotCreate, KeyShortage, strings.TrimSuffix("node group "+g.Name+" cannot create its machines: "+s.Cause, ": ")).
