@@ -126,12 +126,16 @@ func (c Condition) thing() string {
 // mostUnread limits the nodes of a group for which NodeFaults says that they are not known.
 const mostUnread = 10
 
-// NodeFaults returns what the reads of a group have found wrong with its nodes, or could not find out.
+// NodeFaults returns what the reads of a group have found wrong with its nodes, or could not find out. For control planes that includes the
+// alarms of etcd and missing leaders.
 func NodeFaults(group string, o Observations) (out []cluster.NodeFault) {
+	g := Group{Observations: o}
+	found := append(slices.DeleteFunc(g.etcd(), func(c Condition) bool { return c.Reason != EtcdAlarm }), g.leaders()...)
 	for _, f := range o.Faults {
-		for _, c := range OfNode(Node{Name: f.Node, Faults: []live.MachineFault{f}}).ofOperations() {
-			out = append(out, cluster.NodeFault{ID: group + "/" + c.thing(), Message: c.Message + "; " + string(c.Remedy)})
-		}
+		found = append(found, OfNode(Node{Name: f.Node, Faults: []live.MachineFault{f}}).ofOperations()...)
+	}
+	for _, c := range found {
+		out = append(out, cluster.NodeFault{ID: group + "/" + c.thing(), Message: c.Message + "; " + string(c.Remedy)})
 	}
 	for _, name := range o.Unread[:min(len(o.Unread), mostUnread)] {
 		out = append(out, cluster.NodeFault{ID: group + "/unread", Unknown: true, Message: name + ": its services and volumes are not known"})
