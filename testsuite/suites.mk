@@ -204,6 +204,13 @@ test-fleet: $(RUNNER) # A commit goes through the waves of CLUSTERS=200 simulate
 test-fields: $(RUNNER) # Change each field of the spec on each simulated provider, and undo it; make test has five cases
 	$(call suite,-run '^TestFields$$' ./testsuite/lives/changes,FIELDS=all)
 
+# Each half has a process of its own, since the tests of one take turns.
+.PHONY: test-faults test-faults-14 test-faults-23
+test-faults: test-faults-14 test-faults-23 # Each fault of the simulated world, on each provider and occasion; with -j2. make test has a few cells
+test-faults-14 test-faults-23: TIMEOUT = 120m
+test-faults-14 test-faults-23: test-faults-%: $(RUNNER)
+	$(call suite,./testsuite/lives/faults,FAULTS=$*)
+
 .PHONY: test-talosctl
 test-talosctl: $(RUNNER) $(TOOLBIN)/talosctl # Generate the configs of exports again with the real talosctl
 	$(call suite,-tags talosctl -run '^Test(Export|AnExport|TranslatedAddresses|DerivedCommands)' $(call below,lives/pools lives/datastores) ./internal/clients/talos/derive)

@@ -128,6 +128,9 @@ func (w *World) addCopy(like, id string) (name string) {
 			if m.Name == like {
 				orphan := &machine{Machine: m.Machine}
 				orphan.Ref.ID, orphan.Ref.Cloud, orphan.Name, orphan.State = id, "orphan-"+id, like[:len(like)-5]+id, cloud.MachineStopped
+				if orphan.Name == like { // the Node object is not its own
+					orphan.ProviderID += "-duplicate"
+				}
 				orphan.first, orphan.booted, orphan.active, orphan.saved = m.first, m.booted, m.active, m.saved
 				w.machines, name = append(w.machines, orphan), orphan.Name
 			}
