@@ -102,7 +102,8 @@ func (t Talos) lacks() []live.MachineFault {
 
 // conditions are those that are not True.
 func (l Look) conditions(faults []live.MachineFault) Conditions {
-	n := Node{Name: l.Node, Faults: slices.Concat(faults, slices.DeleteFunc(slices.Clone(l.Hardware), func(f live.MachineFault) bool { return !f.OfHardware() }))}
+	hardware := slices.DeleteFunc(slices.Clone(l.Hardware), func(f live.MachineFault) bool { return !f.OfHardware() })
+	n := Node{Name: l.Node, Faults: slices.Concat(faults, hardware)}
 	if l.Silent != "" {
 		n.Unread = l.Node + ": Talos does not answer: " + l.Silent
 	}
