@@ -139,16 +139,21 @@ func machineRows() []row {
 var noHost = cloud.Refusal{Kind: fault.Capacity, Message: "no host has room"}
 
 func poolRows() []row {
+	mainboard := func(of string, shows health.Reason) row {
+		return row{
+			name: of + " has a new mainboard", on: pools, plane: of == "plane", shows: shows, named: true,
+			strike: func(c *cell) { c.World.NewMainboard(c.victim.Name, "02:00:00:00:01:01", "") },
+			either: operations, why: "the node works, and no step on a node causes it",
+		}
+	}
 	return slices.Concat(
 		onBoth(harms(row{
 			name: "loses its data disk", on: pools, needs: needs{dataDisk: true}, strike: func(c *cell) { c.World.HideDataDisk(c.victim.Name) },
 			shows: health.VolumeFailed, named: true,
 		})),
-		onBoth(row{
-			name: "has a new mainboard", on: pools, strike: func(c *cell) { c.World.NewMainboard(c.victim.Name, "02:00:00:00:01:01", "") },
-			shows: health.OtherHardware, named: true, either: operations, why: "the node works, and no step on a node causes it",
-		}),
 		[]row{
+			mainboard("worker", health.OtherHardware),
+			mainboard("plane", health.VIPLinkMissing),
 			down("power is off", pools, func(c *cell) { c.World.PowerBox(c.victim.Name, false) }),
 			down("new system disk", pools, func(c *cell) { c.World.NewSystemDisk(c.victim.Name, "SYSTEM-NEW", lives.OlderTalos) }),
 			down("boots an ISO", pools, func(c *cell) { c.World.BootISO(c.victim.Name, lives.OlderTalos, nil) }),
