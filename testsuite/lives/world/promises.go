@@ -44,7 +44,7 @@ func (w *World) keepsData(ctx context.Context, m *machine) {
 	by := Event{Cluster: m.cluster(), By: callerOf(ctx)}
 	claims := slices.Clone(w.pinned[m.Name])
 	if m.box == nil && w.nodeObject(m) != nil {
-		for _, v := range m.active.volumes() {
+		for _, v := range w.madeVolumes(m) {
 			claims = append(claims, v.id)
 		}
 	}
