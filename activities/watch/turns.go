@@ -76,6 +76,10 @@ type VerifyNodesInput struct {
 	Later bool `json:"later,omitempty"`
 	// Earlier says that their turns are past, and adds the baselines of the record. Nodes that have left are not judged then.
 	Earlier bool `json:"earlier,omitempty"`
+	// OnlyReverts narrows Earlier to the baselines that the record has from a revert.
+	OnlyReverts bool `json:"onlyReverts,omitempty"`
+	// WorseSince asks for the proof of a cure: a node that is down has not passed, and for one that has left, the machines requested since must.
+	WorseSince time.Time `json:"worseSince,omitzero"`
 	// Corrective says that the Kubernetes API may be down, since the change is to bring it back.
 	Corrective bool `json:"corrective,omitempty"`
 	// Spared are the machine ids of nodes whose recorded baselines do not count now. Those of Accepted are forgotten.
@@ -100,6 +104,8 @@ func (w *Watch) VerifyNodes(ctx context.Context, in VerifyNodesInput) (out Verif
 	case in.Later:
 		defer attempt.Heartbeat(ctx, "recording baselines")()
 		return out, t.record(ctx, left, nil)
+	case in.OnlyReverts:
+		left = slices.DeleteFunc(slices.Clone(t.rec.NodeBaselines), func(b cluster.NodeBaseline) bool { return b.Of != cluster.TurnOfRevert })
 	case in.Earlier:
 		left = slices.DeleteFunc(slices.Clone(left), func(b cluster.NodeBaseline) bool { return indexOf(t.rec.NodeBaselines, b) >= 0 })
 		left = append(left, t.rec.NodeBaselines...)
@@ -190,7 +196,7 @@ func (t *turns) counts(in VerifyNodesInput, b cluster.NodeBaseline, ready bool) 
 	if ready {
 		return !in.Earlier || !spared || !recorded, recorded
 	}
-	return !in.Earlier || !spared && passed, recorded
+	return !in.Earlier || !spared && (passed || !in.WorseSince.IsZero()), recorded
 }
 
 // compare adds a node to a verdict. isNew says that the workflow does not have its baseline.
@@ -218,14 +224,18 @@ func (t *turns) locate(ctx context.Context, in VerifyNodesInput, all []cluster.N
 		members, asked := groups[b.Group]
 		if !asked && slices.Contains(t.rec.GroupWorkflows, cluster.GroupID(in.Ref.Name, b.Group)) {
 			state, err := t.States.GroupState(ctx, in.Ref, b.Group)
-			if fault.Is(err, fault.NotFound) && in.Earlier { // its baselines stay until it runs again, or is removed
+			if fault.Is(err, fault.NotFound) && in.Earlier && in.WorseSince.IsZero() { // its baselines stay until it runs again, or is removed
 				continue
 			} else if err != nil {
 				return nil, err
 			}
 			members, groups[b.Group] = state.Members, state.Members
 		}
-		found := slices.DeleteFunc(membersFor(in.Ref.Name, b, members), func(o cluster.NodeBaseline) bool {
+		found, err := t.standIns(in, b, members, v)
+		if err != nil {
+			return nil, err
+		}
+		found = slices.DeleteFunc(found, func(o cluster.NodeBaseline) bool {
 			return slices.Contains(in.Accepted, o.Node.MachineID) || slices.Contains(in.Accepted, o.Predecessor) || indexOf(out, o) >= 0
 		})
 		if out = append(out, found...); indexOf(out, b) < 0 {
@@ -233,6 +243,24 @@ func (t *turns) locate(ctx context.Context, in VerifyNodesInput, all []cluster.N
 		}
 	}
 	return out, nil
+}
+
+// standIns is membersFor, except that a recorded fault does not leave with its machine.
+func (t *turns) standIns(in VerifyNodesInput, b cluster.NodeBaseline, members []activities.GroupMember, v *verdict) ([]cluster.NodeBaseline, error) {
+	found, at := membersFor(in.Ref.Name, b, members), indexOf(t.rec.NodeBaselines, b)
+	switch {
+	case at < 0:
+	case b.Of == cluster.TurnOfRevert && t.rec.NodeBaselines[at].Of != b.Of: // b has the fault, so the new machine inherits the older baseline
+		older := t.rec.NodeBaselines[at]
+		older.Replaced, older.Successor = b.Replaced, b.Successor
+		v.spared = append(v.spared, membersFor(in.Ref.Name, older, members)...)
+	case len(found) == 0 && !in.WorseSince.IsZero() && !slices.Contains(in.Spared, b.Node.MachineID):
+		b.Replaced = in.WorseSince
+		if found = membersFor(in.Ref.Name, b, members); len(found) == 0 {
+			return nil, fault.New(fault.NotYet, "check conditions", "%s has left, and has no replacement", b.Node.Name)
+		}
+	}
+	return found, nil
 }
 
 // membersFor returns a baseline for each member of its group that has to meet it. If the successor of a replaced node is not known, these are

@@ -62,6 +62,7 @@ func (m *membership) controlPlaneStates() []plan.ControlPlane {
 			ID: s.ID, State: plan.ControlPlaneJoins, Former: slices.Contains(former, s.ID), NotReady: !s.Ready(), Since: s.Since,
 			Leader: m.Cluster.FindObserved(s.ID).Leader, LeftEtcd: m.Cluster.FindObserved(s.ID).LeftEtcd, Room: m.Cluster.Resolved.Room[s.ID],
 		}
+		c.NotReady = c.NotReady || c.Former && m.IsWorse(s.ID) // a fix proves itself on that one
 		switch s.Phase {
 		case api.MemberReady:
 			c.State = plan.ControlPlaneServes

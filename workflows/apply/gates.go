@@ -40,4 +40,4 @@ func (c *change) comparesNodes(ctx workflow.Context) bool {
 	return c.HasTurns(ctx) && !c.planner.driftOnly
 }
 
-func (g *gates) awaitNoWorse(ctx workflow.Context) error { return g.control.AwaitNoWorse(ctx, nil) }
+func (g *gates) awaitNoWorse(ctx workflow.Context) error { return g.control.AwaitNoWorse(ctx) }

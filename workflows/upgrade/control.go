@@ -305,9 +305,9 @@ func (c *Control) awaitWindow(ctx workflow.Context) error {
 }
 
 // WaitForOperator blocks the upgrade until an operator resumes it, which retries failed nodes,
-// skips the failed nodes, or cancels.
+// skips the failed nodes, or cancels. A block by a node that is worse also ends with its cure, or when a replacement begins.
 func (c *Control) WaitForOperator(ctx workflow.Context, why string) error {
-	seen, skipped, accepted := c.Book.Resumed, len(c.State.Skipped), len(c.PlanProgress.accepted)
+	seen, skipped, accepted, worse := c.Book.Resumed, len(c.State.Skipped), len(c.PlanProgress.accepted), c.PlanProgress.worse
 	advice := adviser{c}.wayOut(ctx, c.PlanProgress.firstFailed())
 	if failed := c.PlanProgress.FailedNodes(); failed != "" {
 		why += " (" + failed + ")"
@@ -316,7 +316,8 @@ func (c *Control) WaitForOperator(ctx workflow.Context, why string) error {
 	c.Page(ctx)
 	err := workflow.Await(ctx, func() bool {
 		// Skipping the last failed node also ends the wait.
-		return c.Book.Resumed > seen || len(c.State.Skipped) > skipped && c.PlanProgress.FailedNodes() == "" || len(c.PlanProgress.accepted) > accepted
+		return c.Book.Resumed > seen || len(c.State.Skipped) > skipped && c.PlanProgress.FailedNodes() == "" || len(c.PlanProgress.accepted) > accepted ||
+			worse && (!c.PlanProgress.worse || c.replacing() != "")
 	})
 	c.Book.Blocked = ""
 	if err == nil && c.Book.Resumed > seen {

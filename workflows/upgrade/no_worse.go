@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"slices"
+	"time"
 
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
@@ -17,6 +18,11 @@ import (
 // HasTurns reports whether this change has disturbed nodes, or an earlier operation has left one worse.
 func (s *Scope) HasTurns(ctx workflow.Context) bool {
 	return runbook.Since(ctx, runbook.Release3) && len(s.State.Baselines)+len(s.State.Skipped)+len(s.Cluster.Resolved.Record.NodeBaselines) > 0
+}
+
+// IsWorse reports whether an earlier turn has left the node of a machine worse, or has not compared it.
+func (s *Scope) IsWorse(machine string) bool {
+	return slices.ContainsFunc(s.Cluster.Resolved.Record.NodeBaselines, func(b cluster.NodeBaseline) bool { return b.Node.MachineID == machine })
 }
 
 // TurnKind is that of the change.
@@ -38,30 +44,36 @@ func (s *Scope) keepBaselines(passed ...cluster.NodeBaseline) {
 }
 
 // AwaitOthers is AwaitNoWorse before a change goes on to the nodes with some machine ids. It does not wait for those, since their turn may be
-// their cure, nor for nodes that the pre-flight has accepted as broken. A revert waits for none.
+// their cure. Nor does a fix wait for nodes that the pre-flight has accepted as broken, or that it replaces later.
+// A revert waits only for those that a revert has left worse.
 func (c *Control) AwaitOthers(ctx workflow.Context, next []string) error {
-	if c.State.Fix == upgradeplan.Reverts || !runbook.Since(ctx, runbook.Release3) {
+	if !runbook.Since(ctx, runbook.Release3) {
 		return nil
 	}
 	for _, n := range c.Cluster.Observed {
-		if n.Broken() && c.State.Fix != "" {
+		if c.State.Fix != "" && (n.Broken() || n.Former) {
 			next = append(next, n.Machine)
 		}
 	}
-	return c.AwaitNoWorse(ctx, next)
+	return awaitNodes(ctx, c, watch.VerifyNodesInput{Spared: next, OnlyReverts: c.State.Fix == upgradeplan.Reverts})
 }
 
-// AwaitNoWorse blocks while a node whose turn is past is worse than before it, unless it is skipped. spared is that of VerifyNodes.
-func (c *Control) AwaitNoWorse(ctx workflow.Context, spared []string) error {
+// AwaitNoWorse blocks while a node whose turn is past is worse than before it, unless it is skipped.
+func (c *Control) AwaitNoWorse(ctx workflow.Context) error {
+	return awaitNodes(ctx, c, watch.VerifyNodesInput{})
+}
+
+// awaitNodes is AwaitNoWorse with the exceptions that an input has.
+func awaitNodes(ctx workflow.Context, c *Control, in watch.VerifyNodesInput) error {
+	in.Ref, in.Earlier, in.Corrective = c.Book.Ref(), true, c.State.Fix != ""
 	for _, name := range c.State.Unreachable {
-		spared = append(spared, c.Cluster.FindObserved(name).Machine)
+		in.Spared = append(in.Spared, c.Cluster.FindObserved(name).Machine)
 	}
 	for {
-		out, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Waiting("conditions of the changed nodes", c.Book.Timing().Joined/3), runbook.A.Watch.VerifyNodes,
-			watch.VerifyNodesInput{
-				Ref: c.Book.Ref(), Baselines: c.State.Baselines, Earlier: true, Corrective: c.State.Fix != "", Spared: spared,
-				Accepted: slices.Concat(c.State.Skipped, c.PlanProgress.accepted),
-			})
+		since := workflow.Now(ctx)
+		in.Baselines, in.Accepted = c.State.Baselines, slices.Concat(c.State.Skipped, c.PlanProgress.accepted)
+		out, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Waiting("conditions of the changed nodes", c.Book.Timing().Joined/3),
+			runbook.A.Watch.VerifyNodes, in)
 		switch kind := runbook.KindOf(err); {
 		case kind != fault.NotYet && kind != fault.Unavailable && kind != fault.Ambiguous:
 			c.keepBaselines(out.Successors...)
@@ -76,10 +88,34 @@ func (c *Control) AwaitNoWorse(ctx workflow.Context, spared []string) error {
 				return id != ""
 			})...)
 		}
-		c.PlanProgress.worse = true
-		err = c.WaitForOperator(ctx, "worse than before: "+runbook.MessageOf(err))
-		if c.PlanProgress.worse = false; err != nil {
+		why := "worse than before: " + runbook.MessageOf(err)
+		err = c.whileIdle(ctx, func() error {
+			blocked, stop := workflow.WithCancel(ctx)
+			defer func() { stop(); c.PlanProgress.worse = false }()
+			c.PlanProgress.worse = true
+			workflow.GoNamed(blocked, "cure", func(ctx workflow.Context) { awaitCure(ctx, c, in, since) })
+			return c.WaitForOperator(ctx, why)
+		})
+		if err == nil {
+			err = c.replanIfStale(ctx)
+		}
+		if err != nil {
 			return err
+		}
+	}
+}
+
+// awaitCure ends the block when the nodes, or those that were requested in their place since a time, are seen to be as good as before.
+// It looks ever more seldom, since a block may last for weeks and each look adds to the history.
+func awaitCure(ctx workflow.Context, c *Control, in watch.VerifyNodesInput, since time.Time) {
+	caller := &runbook.Caller{CloudContext: c.Book.CloudContext} // its failure leaves the block as it is
+	in.WorseSince, in.Corrective = since, false
+	for runbook.Sleep(ctx, min(max(workflow.Now(ctx).Sub(since)/4, 5*time.Minute), time.Hour), "look at the nodes again") == nil {
+		out, err := runbook.Call(ctx, caller, caller.Waiting("look at the nodes again", time.Minute), runbook.A.Watch.VerifyNodes, in)
+		if err == nil && ctx.Err() == nil {
+			c.keepBaselines(out.Successors...)
+			c.PlanProgress.worse = false
+			return
 		}
 	}
 }

@@ -40,9 +40,10 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	switch {
 	case s.Upgrade != nil:
 		if s.Upgrade.Blocked != "" {
+			u := withWorseNode(*s.Upgrade, s.record.NodeBaselines)
 			out = append(out, report.Problem{
-				Node: blockedNode(*s.Upgrade).Name, What: "Blocked: " + s.Upgrade.Blocked, Do: unblockAdvice(name, *s.Upgrade, s.isHeldByLoss(now)),
-				Actions: unblockActions(*s.Upgrade),
+				Node: blockedNode(*s.Upgrade).Name, What: "Blocked: " + s.Upgrade.Blocked, Do: unblockAdvice(name, u, s.isHeldByLoss(now)),
+				Actions: unblockActions(u),
 			})
 		}
 		for _, t := range awaitsOperator(*s.Upgrade, name) {
@@ -142,6 +143,14 @@ func blockedNode(s api.UpgradeStatus) api.NodeRoll {
 		return api.NodeRoll{}
 	}
 	return s.Nodes[i]
+}
+
+// withWorseNode counts the only node that is worse after its turn as the last failed one.
+func withWorseNode(s api.UpgradeStatus, worse []cluster.NodeBaseline) api.UpgradeStatus {
+	if len(worse) == 1 && worse[0].Replaced.IsZero() {
+		s.Nodes = append(slices.Clip(s.Nodes), api.NodeRoll{RolloutNode: upgradeplan.RolloutNode{Name: worse[0].Node.Name, State: upgradeplan.RolloutFailed}})
+	}
+	return s
 }
 
 // nodeToSkip returns the blockedNode, or a placeholder. It reports whether the upgrade would skip it: no kubelet may get ahead of a control
