@@ -52,7 +52,7 @@ func (w *Watch) notServing(ctx context.Context, in WatchNodesInput, rec cluster.
 	planes := rec.ControlPlanes
 	runs, answers, written := make([]bool, len(planes)), make([]bool, len(planes)), make([]error, len(planes))
 	_ = attempt.Each(planes, func(i int, n cluster.NodeAddress) error {
-		runs[i] = in.watches(n.Name) && w.hasQuorum(ctx, bundle, n.Address)
+		runs[i] = in.watches(n.Name) && hasQuorum(ctx, w, bundle, n.Address)
 		if answers[i] = runs[i] && w.Kube.Serves(ctx, rec, bundle, n.Address); answers[i] {
 			written[i] = w.Kube.WatchWrite(ctx, rec, bundle, n)
 		}
@@ -75,7 +75,7 @@ func (w *Watch) notServing(ctx context.Context, in WatchNodesInput, rec cluster.
 	return out, behind
 }
 
-func (w *Watch) hasQuorum(ctx context.Context, bundle secrets.Value, address string) bool {
+func hasQuorum(ctx context.Context, w *Watch, bundle secrets.Value, address string) bool {
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	h, err := w.Kube.Machines.EtcdHealth(ctx, bundle, address)

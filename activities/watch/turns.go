@@ -43,7 +43,7 @@ type NoteNodeResult struct {
 
 // NoteNode returns the baseline of a node: the recorded one if an earlier turn has left it worse. It only reads. Errors: those of the record.
 func (w *Watch) NoteNode(ctx context.Context, in NoteNodeInput) (out NoteNodeResult, err error) {
-	t, err := w.openTurns(ctx, in.Ref)
+	t, err := openTurns(ctx, w, in.Ref)
 	if err != nil {
 		return out, err
 	}
@@ -95,7 +95,7 @@ type VerifyNodesResult struct {
 // VerifyNodes returns when no node is worse than its baseline. Meanwhile the record has the baselines of those that are. Safe to repeat.
 // Errors: NotYet, with the first condition and its remedy, when the time is over; those of the record.
 func (w *Watch) VerifyNodes(ctx context.Context, in VerifyNodesInput) (out VerifyNodesResult, err error) {
-	t, err := w.openTurns(ctx, in.Ref)
+	t, err := openTurns(ctx, w, in.Ref)
 	if err != nil {
 		return out, err
 	}
@@ -137,7 +137,7 @@ type turns struct {
 	bundle secrets.Value
 }
 
-func (w *Watch) openTurns(ctx context.Context, ref cluster.Ref) (*turns, error) {
+func openTurns(ctx context.Context, w *Watch, ref cluster.Ref) (*turns, error) {
 	rec, bundle, err := activities.OpenCluster(ctx, w.Kube.Store, ref)
 	return &turns{w, rec, bundle}, err
 }

@@ -42,7 +42,7 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 		if s.Upgrade.Blocked != "" {
 			u := withWorseNode(*s.Upgrade, s.record.NodeBaselines)
 			out = append(out, report.Problem{
-				Node: blockedNode(*s.Upgrade).Name, What: "Blocked: " + s.Upgrade.Blocked, Do: unblockAdvice(name, u, s.isHeldByLoss(now)),
+				Node: blockedNode(*s.Upgrade).Name, What: "Blocked: " + s.Upgrade.Blocked, Do: unblockAdvice(name, u, isHeldByLoss(s, now)),
 				Actions: unblockActions(u),
 			})
 		}
@@ -60,13 +60,13 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 		out = slices.Concat(out, s.backupProblem(now), s.failedBackups(false))
 	}
 	if s.lacksControlPlanes() {
-		s.causesFirst(out[leading:], now)
+		causesFirst(s, out[leading:], now)
 		return out // no group can work
 	}
 	if out = append(out, s.ofGroups...); s.Phase != cluster.PhaseDeleting {
 		out = append(out, s.Owner.Problems()...)
 	}
-	s.causesFirst(out[leading:], now)
+	causesFirst(s, out[leading:], now)
 	return slices.Concat(out, s.typos, s.loss, openEndpoint(s.record), lacksIsolation(s), lacksRoles(s.record))
 }
 

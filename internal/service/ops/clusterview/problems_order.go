@@ -20,7 +20,7 @@ const (
 // mayReboot is for how long what is down may just be rebooting for an operation.
 const mayReboot = 2 * time.Minute
 
-func (s ClusterStatus) rankOf(p report.Problem, now time.Time) int {
+func rankOf(s ClusterStatus, p report.Problem, now time.Time) int {
 	has := func(kind report.ActionKind) bool {
 		return slices.ContainsFunc(p.Actions, func(a report.Action) bool { return a.Kind == kind })
 	}
@@ -38,20 +38,20 @@ func (s ClusterStatus) rankOf(p report.Problem, now time.Time) int {
 
 // causesFirst orders problems so that the first remedy works. Other unfinished work than a change or a replacement, such as a rotation,
 // explains nodes that are down, and an operation that replaces no node has to end first.
-func (s ClusterStatus) causesFirst(all []report.Problem, now time.Time) {
+func causesFirst(s ClusterStatus, all []report.Problem, now time.Time) {
 	switch l := s.Lifecycle; {
 	case s.Phase != cluster.PhaseReady, s.record.Rotation != nil:
 	case l != nil && l.Failed() && !slices.Contains([]string{api.TypeApplyCluster, api.TypeRollingUpgrade, api.TypeReplaceNode}, l.Type):
-	case l != nil && l.Running && (s.Upgrade == nil || !s.Upgrade.TakesReplacement || s.isHeldByLoss(now)):
+	case l != nil && l.Running && (s.Upgrade == nil || !s.Upgrade.TakesReplacement || isHeldByLoss(s, now)):
 	default:
-		slices.SortStableFunc(all, func(a, b report.Problem) int { return s.rankOf(a, now) - s.rankOf(b, now) })
+		slices.SortStableFunc(all, func(a, b report.Problem) int { return rankOf(s, a, now) - rankOf(s, b, now) })
 	}
 }
 
 // isHeldByLoss reports whether something is down that cannot be repaired while the upgrade runs.
-func (s ClusterStatus) isHeldByLoss(now time.Time) bool {
+func isHeldByLoss(s ClusterStatus, now time.Time) bool {
 	return slices.ContainsFunc(s.ofGroups, func(p report.Problem) bool {
-		rank := s.rankOf(p, now)
+		rank := rankOf(s, p, now)
 		return rank == rankOutage || rank == rankLostNode && !s.Upgrade.TakesReplacement
 	})
 }
