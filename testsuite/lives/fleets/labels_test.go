@@ -193,7 +193,11 @@ func (l labelled) listsAFleet() {
 		return calls
 	}
 	one := list("list")
-	want := map[string]int{"GetSystemInfo": 1, "ListWorkflowExecutions": 1, "DescribeTaskQueue": 1, "DescribeWorkflowExecution": 4, "QueryWorkflow": 1}
+	// A failed backup is a problem of the list, too: it costs the schedule and the last backup by hand. The history has the result of the last apply.
+	want := map[string]int{
+		"GetSystemInfo": 1, "ListWorkflowExecutions": 1, "DescribeTaskQueue": 1, "DescribeWorkflowExecution": 5, "QueryWorkflow": 1,
+		"DescribeSchedule": 1, "GetWorkflowExecutionHistory": 1,
+	}
 	if diff := cmp.Diff(want, one); diff != "" {
 		l.T.Errorf("the calls for a cluster with two groups:\n%s", diff)
 	}
@@ -207,7 +211,7 @@ func (l labelled) listsAFleet() {
 		l.T.Errorf("the calls for one of 200 clusters are %v, want %v", selected, one)
 	}
 	all := list("list")
-	want["DescribeWorkflowExecution"], want["QueryWorkflow"] = 203, 200 // the node monitor is described once
+	want["DescribeWorkflowExecution"], want["QueryWorkflow"], want["DescribeSchedule"] = 403, 200, 200 // the node monitor is described once
 	if diff := cmp.Diff(want, all); diff != "" || most < 16 {
 		l.T.Errorf("the calls for 200 clusters, at most %d at once:\n%s", most, diff)
 	}
