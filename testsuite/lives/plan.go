@@ -69,7 +69,8 @@ func (l *Life) Plan() *Forecast {
 	if !slices.Contains([]int{0, ExitInvalid, ExitConflict}, a.Code) || json.Unmarshal([]byte(a.Out), &p) != nil {
 		l.T.Fatalf("ichor plan exits with %d:\n%s%s", a.Code, a.Out, a.ErrOut)
 	}
-	out.owed = l.returning() + len(slices.DeleteFunc(l.Machines(Workers), func(m world.Machine) bool { return m.Ready || m.Flavor == l.File.flavorOf(Workers) }))
+	stays := func(m world.Machine) bool { return m.Ready || m.Flavor == l.File.flavorOf(Workers) }
+	out.owed = l.returning() + len(slices.DeleteFunc(l.Machines(Workers), stays))
 	out.Code, out.exact = a.Code, l.Steady && out.owed == 0 || len(p.Create) > 0
 	out.early = slices.ContainsFunc(p.Drift, func(d driftplan.Difference) bool { return d.Early })
 	out.effects, out.removes = l.effectsOf(p), p.Removes

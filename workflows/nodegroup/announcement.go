@@ -64,7 +64,7 @@ func (a *announcement) publish(ctx workflow.Context) {
 func (a *announcement) noteConditions(now time.Time) {
 	s := &a.state
 	if a.in.Role == cluster.RoleWorker && len(s.Conditions) > 0 && s.Conditions.AllTrue() && !hasProblem(a.group) && len(s.Unknown) == 0 &&
-		s.Observations.Same(health.Observations{Opened: s.Opened}) {
+		s.Same(health.Observations{Opened: s.Opened}) {
 		return
 	}
 	s.Conditions = health.OfGroup(a.status().Observed(s.Notices, now)).ByType().Following(s.Conditions, now)

@@ -177,7 +177,7 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 			// Nodes in progress end at their next safe point.
 		case r.replans(d):
 			return r.control.continueAsNew(ctx)
-		case d.Done && running == 0 && !r.State.Paused:
+		case r.mayEnd(d):
 			r.control.showWait(ctx, "", time.Time{})
 			return nil
 		case d.Stop != "" && running == 0:
@@ -193,19 +193,34 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 			}
 			rested = false
 			continue
-		case !r.State.Paused && !r.newRunDue(ctx):
+		case r.mayBeginNodes(ctx):
 			unrecorded := r.record != nil
 			if err := r.beginNodes(ctx, d.Start, want, work); err != nil || unrecorded && r.record == nil {
 				return err // once the stage is recorded, the nodes are read again: the wait may have taken days
 			}
 			r.pullAhead(pulls, want, work)
 		}
-		rested = r.PlanProgress.running() == 0 && (rested || r.State.Paused || !d.Wait.IsZero())
+		rested = r.rests(rested, d)
 		r.control.showWait(ctx, d.Reason, d.Wait)
 		if err := r.control.whileIdle(ctx, func() error { return r.sleepUntil(ctx, detached, d.Wait) }); err != nil {
 			return err
 		}
 	}
+}
+
+// mayEnd reports whether all nodes are done, and no pause holds the end.
+func (r *rollout) mayEnd(d upgradeplan.RolloutDecision) bool {
+	return d.Done && r.PlanProgress.running() == 0 && !r.State.Paused
+}
+
+// mayBeginNodes reports whether this run starts further nodes.
+func (r *rollout) mayBeginNodes(ctx workflow.Context) bool {
+	return !r.State.Paused && !r.newRunDue(ctx)
+}
+
+// rests reports whether time passes in which no node is watched: in a pause, a soak, or until a window opens.
+func (r *rollout) rests(already bool, d upgradeplan.RolloutDecision) bool {
+	return r.PlanProgress.running() == 0 && (already || r.State.Paused || !d.Wait.IsZero())
 }
 
 // replans reports whether the rollout would start a node with a plan from before a replacement. Until then it keeps its soak. Since
