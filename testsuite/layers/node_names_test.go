@@ -17,6 +17,7 @@ var generatesNames = map[string]string{
 	"starter/exportcmd/export_nodes.go":               "it names the config for a further node",
 	"workflows/nodegroup/members.go":                  "it names a member until its machine has a name",
 	"workflows/api/cluster.go":                        "a member keeps answering to that name",
+	"activities/watch/turns.go":                       "a replacement is announced by that name, before its machine has one",
 	"grpcprovider/snapshot/from_memo.go":              "the memo has no names, and the cloud's list corrects them",
 	"activities/renderer_samples.go":                  sampleNode,
 	"activities/versionact/versions_stage.go":         sampleNode,

@@ -315,7 +315,7 @@ var table = []layer{
 			"internal/model/gitops", "workflows/api", "internal/people/access", "internal/people/audit", "internal/base/build", "internal/model/cluster/...",
 			"internal/process/connect", "internal/people/credentials", "internal/base/fault", "internal/model/preview", "internal/service/ops/...",
 			"internal/model/plan/...", "internal/service/remote", "internal/secrets", "internal/secrets/store", "internal/service/server/...",
-			"internal/people/signin",
+			"internal/people/signin", "internal/model/health",
 		},
 		not:   []string{"github.com/spf13/"},
 		never: []string{"github.com/spf13/cobra", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/", "github.com/gophercloud/"},
