@@ -115,10 +115,10 @@ func (c *comparison) followMoved(moved []cluster.NodeAddress) {
 }
 
 // updateNotReady records which nodes are not ready and which machines were stopped. It
-// ignores members that are kept switched off, and those that are leased.
+// ignores members that are kept switched off, and those in their turn.
 func (c *comparison) updateNotReady(ctx workflow.Context, out watch.InspectGroupResult) {
 	for _, m := range c.state.Members {
-		if m.Phase != api.MemberReady || m.Kept || m.Lease != nil {
+		if m.Phase != api.MemberReady || m.Kept || mayBeDown(ctx, c.group, m) {
 			continue
 		}
 		noteReported(m, out.Reported)
@@ -132,7 +132,7 @@ func (c *comparison) updateNotReady(ctx workflow.Context, out watch.InspectGroup
 			c.readiness.confirmNotReady(ctx, m)
 		case out.Unseen == "" || m.NotReady.IsZero():
 			c.readiness.clearNotReady(ctx, m)
-			m.Note = ""
+			noteLease(m)
 		}
 	}
 }

@@ -52,22 +52,38 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 		since = m.Lease.Since
 	}
 	m.Lease = &api.Lease{Holder: in.Holder, Reason: in.Reason, Since: since, Until: now.Add(l.trusted())}
-	if in.Reason != "" && m.Phase == api.MemberReady {
-		l.setPhase(now, m.ID, m.Phase, in.Reason)
+	if in.Reason != "" {
+		noteLease(m)
 	}
 	l.state.Generation++
 	return activities.LeaseResult{Held: true, Message: "until " + m.Lease.Until.UTC().Format(time.RFC3339)}, nil
 }
 
-// endLease ends the lease of a member. The group has ignored changes of its machine, so it compares itself with the cloud at a time.
+// endLease ends the lease of a member. The group may have ignored changes of its machine, so it compares itself with the cloud at a time.
 func (l *leases) endLease(now time.Time, m *api.Member, compare time.Time) {
 	m.Lease, l.dirty = nil, true
 	l.state.Generation++
-	if m.Phase == api.MemberReady {
-		l.setPhase(now, m.ID, m.Phase, "")
-	}
+	noteLease(m)
 	l.compareSoon(compare)
 }
+
+// noteLease gives a member whose node is ready the reason of its lease as its note, or none.
+func noteLease(m *api.Member) {
+	if m.Phase != api.MemberReady || !m.NotReady.IsZero() {
+		return
+	}
+	if m.Note = ""; m.Lease != nil {
+		m.Note = m.Lease.Reason
+	}
+}
+
+// mayBeDown reports whether a member's lease explains a node that is down: its holder may reboot it. A turn that takes longer hides nothing, so
+// that the node has its conditions by the time that the operation blocks. No group repairs a leased member.
+func mayBeDown(ctx workflow.Context, g *group, m *api.Member) bool {
+	return m.Lease != nil && (workflow.Now(ctx).Sub(m.Lease.Since) < turnTime(g) || !runbook.Since(ctx, runbook.Release3))
+}
+
+func turnTime(g *group) time.Duration { return g.Timing().Joined * 2 / 3 }
 
 // membersPerComparison is the size of a group from which returned leases cause comparisons less often, since each stores all members
 // in the history: by default one a minute for 100 members, and one in five minutes for 500.
@@ -110,6 +126,9 @@ func (l *leases) checkExpiredLeases(now time.Time) {
 			if out.RunID != "" {
 				m.Lease.Until = workflow.Now(ctx).Add(l.trusted())
 				l.dirty = true // for the timer
+				if late := workflow.Now(ctx).Sub(lease.Since) - turnTime(l.group); late < l.trusted() && !mayBeDown(ctx, l.group, m) {
+					l.compareSoon(workflow.Now(ctx)) // the watch reports only changes
+				}
 				return
 			}
 			l.endLease(workflow.Now(ctx), m, workflow.Now(ctx))
