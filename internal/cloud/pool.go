@@ -49,7 +49,8 @@ type Drainer func(ctx context.Context, m Machine) (waits string)
 type Reconciled struct {
 	// Releasing are about to be free. NotReset count as gone: they were silent for too long.
 	Releasing, NotReset []Machine
-	// Reset are those of them that this call has asked to reset.
+	// Reset are those of them that this call has asked to reset, and whose Node may go. One that is releasing and has outlasted a reset is
+	// not drained again, so it needs the cordon of its Node.
 	Reset []Machine
 }
 

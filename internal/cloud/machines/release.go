@@ -34,7 +34,7 @@ func (p *Provider) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (boo
 	return gone, nil
 }
 
-// released is the result of one step: the state of the claim, and whether the machine was asked to reset.
+// released is the result of one step: the state of the claim, and whether the machine is one of cloud.Reconciled.Reset.
 type released struct {
 	state cluster.ClaimState
 	reset bool
@@ -129,7 +129,7 @@ func (p *Provider) reset(ctx context.Context, bundle secrets.Value, c cluster.Cl
 	if unlessUnanswered(err) != nil {
 		return out, fault.New(fault.Unavailable, "reset "+c.Name, "%s", fault.MessageOf(err))
 	}
-	out.reset = true
+	out.reset = c.State == cluster.ClaimDirty || c.Use.Resets <= 1
 	return out, nil
 }
 
