@@ -162,13 +162,14 @@ func sizeDrift(name string, s cluster.Spec, group string, size, joined int) []Di
 		d.What, d.Correctable = fmt.Sprintf("%s instead of %d", phrase.Count(size, "control plane"), want), true
 	case group == cluster.ControlPlaneGroup && joined < want:
 		d.What, d.Remedy = fmt.Sprintf("%s instead of %d", phrase.Count(joined, "joined control plane"), want), "see: "+remedy.Status(name)
+		d.Watched = true
 	case group == cluster.ControlPlaneGroup:
 		return nil
 	case size > g.Max:
 		d.What, d.Remedy = fmt.Sprintf("%s, more than its max of %d", phrase.Count(size, "machine"), g.Max), RemedyApply+", which asks before it deletes any"
 	case joined < g.Min:
 		d.What = fmt.Sprintf("%s, fewer than its min of %d", phrase.Count(joined, "machine"), g.Min)
-		d.Remedy = "its group creates them; if it cannot, see why: " + remedy.Status(name)
+		d.Remedy, d.Watched = "its group creates them; if it cannot, see why: "+remedy.Status(name), true
 	default:
 		return nil
 	}
