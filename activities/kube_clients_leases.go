@@ -42,6 +42,9 @@ func (k *KubeClients) workLacks(
 	if missing := writeLacks(ctx, own, endpoint, node.Name); missing != "" {
 		return missing, nil
 	}
+	if rec.Spec.HasDatabase() && fault.Is(k.WatchWrite(ctx, rec, bundle, node), fault.NotYet) { // kine polls its database for them
+		return "the watches of " + upgradeplan.ComponentAPIServer + " do not see new writes", nil
+	}
 	return EachElection(elections, func(component string) (string, error) {
 		seen, err := WatchLease(ctx, endpoint, elections[component].Lease)
 		if err != nil {

@@ -50,3 +50,7 @@ func (w *Watch) seeEtcd(ctx context.Context, in WatchNodesInput) []live.EtcdProb
 	}
 	return out
 }
+
+func hasAlarm(all []live.EtcdProblem) bool {
+	return slices.ContainsFunc(all, func(p live.EtcdProblem) bool { return p.Alarm != "" })
+}

@@ -176,7 +176,7 @@ func (w faultReader) readTalos(ctx context.Context, in WatchNodesInput, nodes []
 		defer cancel()
 		if n.NodeHealth, err = w.Kube.Machines.Health(ctx, bundle, n.Address); err == nil && n.BootID == n.bootID {
 			w.suspects.Delete(n.key(in))
-			n.Known, n.Opened = n.Faults(time.Now())
+			n.judge(rec)
 			n.image, n.isUnread = n.imageFaults(rec, in.Group), false
 			return nil
 		}
@@ -184,6 +184,19 @@ func (w faultReader) readTalos(ctx context.Context, in WatchNodesInput, nodes []
 		n.isUnread = n.isUnread || in.First != nil && slices.Contains(in.First.Seen.Unread, n.Node) || w.lasts(n.key(in))
 		return nil // no answer is a result
 	})
+}
+
+// judge finds the faults of a node that has answered. One that its turn has left worse also needs what it or its predecessor had before, until
+// people accept that.
+func (n *watched) judge(rec cluster.Record) {
+	wanted := n.Talos
+	for _, b := range rec.NodeBaselines {
+		if b.Node.MachineID == n.MachineID {
+			wanted.Opened = slices.Concat(n.Opened, b.Opened)
+		}
+	}
+	_, n.Opened = n.Faults(time.Now())
+	n.Known, _ = wanted.Faults(time.Now())
 }
 
 // imageFaults judges the Talos that a node has reported, unless a change is on its way to it.

@@ -17,13 +17,14 @@ import (
 const addonTurns = 3
 
 // seeFound returns health.Observations.Found. What is wrong is read each time, so that its end is noticed.
-func (w faultReader) seeFound(ctx context.Context, in WatchNodesInput, rec cluster.Record, nodes []live.KubeNode) health.Conditions {
+func (w faultReader) seeFound(ctx context.Context, in WatchNodesInput, rec cluster.Record, nodes []live.KubeNode, etcd []live.EtcdProblem) health.Conditions {
 	if !in.Etcd {
 		return nil
 	}
+	servers := w.seeAPIServers(ctx, in, rec, etcd) // each of its calls has a limit
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
-	out := slices.Concat(health.OfOtherNodes(rec, nodes), w.seeRacks(ctx, in, rec), w.seeAddons(ctx, in, rec))
+	out := slices.Concat(health.OfOtherNodes(rec, nodes), servers, w.seeRacks(ctx, in, rec), w.seeAddons(ctx, in, rec))
 	for i, c := range out {
 		out[i].Since = time.Now()
 		for _, was := range in.Known.Found {

@@ -14,8 +14,7 @@ import (
 // stays Ready. seen is the rest of the read. While the datastore rejects writes, that is the problem, and no Lease is judged.
 func (w *Watch) seeLeaders(ctx context.Context, in WatchNodesInput, api activities.KubeAPI, seen NodesSeen) []string {
 	known := in.Known.Leaderless
-	alarmed := slices.ContainsFunc(seen.Etcd, func(p live.EtcdProblem) bool { return p.Alarm != "" })
-	if !in.Etcd || len(known) == 0 && !in.isEtcdsTurn(ctx) || alarmed || seen.Database.Fault != "" {
+	if !in.Etcd || len(known) == 0 && !in.isEtcdsTurn(ctx) || hasAlarm(seen.Etcd) || seen.Database.Fault != "" {
 		return known
 	}
 	elections, ok := w.elections(ctx, in.Cluster)

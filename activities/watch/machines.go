@@ -45,7 +45,7 @@ type Watch struct {
 	Observe      attempt.Observer
 
 	notReady, conditions attempt.Gauges
-	// suspects has since when Talos has not answered on a node that is Ready, or an addon has not been healthy, until their group knows that.
+	// suspects has since when Talos has not answered on a node that is Ready, or an addon or API server has failed, until their group knows that.
 	suspects sync.Map
 }
 

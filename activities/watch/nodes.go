@@ -92,8 +92,8 @@ func (s NodesSeen) same(o NodesSeen) bool {
 }
 
 // WatchNodes returns the state of nodes if it differs from the known one. Otherwise the attempt ends with NotYet, unless the input
-// asks for one read only. It reads Kubernetes, the etcd and the leaders of control planes, the age of backups, the database of a cluster with kine,
-// addons, the faults of machines, and which spot machines the cloud is about to end.
+// asks for one read only. It reads Kubernetes, the etcd, API servers and leaders of control planes, the age of backups, the database of a cluster
+// with kine, addons, the faults of machines, and which spot machines the cloud is about to end.
 func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
 	defer attempt.Heartbeat(ctx, "reading the state of nodes")()
 	if ending := w.endingNodes(ctx, in); len(ending) > len(in.Known.Ending) {
@@ -210,7 +210,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (out NodesSeen
 	out.Etcd, out.Backups, out.Ending = w.seeEtcd(ctx, in), w.seeBackups(ctx, in), in.Known.Ending
 	out.Holds, out.Receivers = w.seeHolds(ctx, in, nodes), receivers
 	out.Database, out.LockedOut = w.seeDatabase(ctx, in, false), w.seeLockOut(ctx, in, false)
-	out.Leaderless, out.Found = w.seeLeaders(ctx, in, api, out), faultReader{w}.seeFound(ctx, in, rec, nodes)
+	out.Leaderless, out.Found = w.seeLeaders(ctx, in, api, out), faultReader{w}.seeFound(ctx, in, rec, nodes, out.Etcd)
 	for _, name := range in.Nodes {
 		if !ready[in.Prefix+name] && !ready[name] {
 			out.Down = append(out.Down, name)

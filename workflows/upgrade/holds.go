@@ -137,7 +137,8 @@ func (r *rollout) next(ctx workflow.Context) upgradeplan.RolloutDecision {
 		Exists: h.soak.Active() && r.Cluster.FindObserved(h.soak.Canary).Name != "", IsFix: r.State.Fix != "",
 	}
 	items, strategy, continues := c.Continue(r.items(), *r.Strategy, now)
-	if own, group := upgradeplan.BegunSoak(items, strategy); h.on && !continues && own.Follows(h.soak) {
+	own, group := upgradeplan.BegunSoak(items, strategy)
+	if r.soaks = own.Active(); h.on && !continues && own.Follows(h.soak) {
 		if n := len(r.State.Replaced); n > 0 && (r.PlanProgress.work == api.WorkReplace || r.replaces(group) && r.PlanProgress.work != api.WorkKubelet) {
 			own.Canary = r.State.Replaced[n-1]
 		}

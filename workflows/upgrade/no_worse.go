@@ -47,6 +47,11 @@ func (s *Scope) keepBaselines(passed ...cluster.NodeBaseline) {
 // their cure. Nor does a fix wait for nodes that the pre-flight has accepted as broken, or that it replaces later.
 // A revert waits only for those that a revert has left worse.
 func (c *Control) AwaitOthers(ctx workflow.Context, next []string) error {
+	return awaitOthers(ctx, c, next, false)
+}
+
+// awaitOthers also compares the cluster if a canary has soaked, unless the change is a fix.
+func awaitOthers(ctx workflow.Context, c *Control, next []string, soaked bool) error {
 	if !runbook.Since(ctx, runbook.Release3) {
 		return nil
 	}
@@ -55,7 +60,11 @@ func (c *Control) AwaitOthers(ctx workflow.Context, next []string) error {
 			next = append(next, n.Machine)
 		}
 	}
-	return awaitNodes(ctx, c, watch.VerifyNodesInput{Spared: next, OnlyReverts: c.State.Fix == upgradeplan.Reverts})
+	in := watch.VerifyNodesInput{Spared: next, OnlyReverts: c.State.Fix == upgradeplan.Reverts}
+	if soaked && c.State.Fix == "" {
+		in.Soaked, in.Gates = true, c.Strategy.Gates
+	}
+	return awaitNodes(ctx, c, in)
 }
 
 // AwaitNoWorse blocks while a node whose turn is past is worse than before it, unless it is skipped.
@@ -71,6 +80,9 @@ func awaitNodes(ctx workflow.Context, c *Control, in watch.VerifyNodesInput) err
 	}
 	for {
 		since := workflow.Now(ctx)
+		if canary, _ := c.Cluster.identify(c.Holds.soak.Canary); slices.Contains(c.State.Skipped, canary) {
+			in.Soaked = false // people have accepted what it has led to
+		}
 		in.Baselines, in.Accepted = c.State.Baselines, slices.Concat(c.State.Skipped, c.PlanProgress.accepted)
 		out, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Waiting("conditions of the changed nodes", c.Book.Timing().Joined/3),
 			runbook.A.Watch.VerifyNodes, in)
@@ -122,7 +134,7 @@ func awaitCure(ctx workflow.Context, c *Control, in watch.VerifyNodesInput, sinc
 
 // awaitEarlier is AwaitOthers before a rollout starts nodes.
 func (r *rollout) awaitEarlier(ctx workflow.Context) error {
-	if !r.HasTurns(ctx) {
+	if !r.HasTurns(ctx) && !r.soaks {
 		return nil
 	}
 	var next []string
@@ -131,7 +143,7 @@ func (r *rollout) awaitEarlier(ctx workflow.Context) error {
 			next = append(next, n.Machine)
 		}
 	}
-	return r.control.AwaitOthers(ctx, next)
+	return awaitOthers(ctx, r.control, next, r.soaks)
 }
 
 // worseFirst moves the nodes that an earlier operation has left worse before the others of their role, so that a fix proves itself on them.

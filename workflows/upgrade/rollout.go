@@ -40,6 +40,8 @@ type rollout struct {
 	trials map[string]string
 	// serves says that Kubernetes reported a ready node when the nodes were last read.
 	serves bool
+	// soaks says that the canary is the only worker node that has the stage, and has a soak.
+	soaks bool
 	// stage is the one that it rolls out, and advanced that of Stages.
 	stage    upgradeplan.Stage
 	advanced *bool

@@ -50,16 +50,15 @@ func (g Group) databaseHealth() Conditions {
 		return out // SilenceRemedy names one control plane for all
 	}
 	for _, m := range g.notServing() {
-		what, impact := "its API server does not work", "The other control planes serve the Kubernetes API."
+		c := OfAPIServer(m.Name)
 		switch {
 		case slices.Contains(db.Behind, m.Name):
-			what, impact = "the watches of its API server do not see new writes", "Controllers and kubelets that use it miss changes."
+			c.Message = "control plane " + m.Name + " runs, but the watches of its API server do not see new writes"
+			c.Impact = "Controllers and kubelets that use it miss changes."
 		case len(db.NotServing) >= len(g.Members):
-			impact = "Kubernetes cannot make changes."
+			c.Impact = "Kubernetes cannot make changes."
 		}
-		c := because(APIServerDown, "API server "+m.Name, "control plane "+m.Name+" runs, but "+what).
-			advise(impact+" Node repair has stopped.", g.kineRemedy(m))
-		c.Node = m.Name
+		c = c.advise(c.Impact+" Node repair has stopped.", g.kineRemedy(m))
 		out = append(out, c)
 	}
 	return out

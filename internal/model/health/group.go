@@ -177,7 +177,23 @@ func (g Group) reachability() Conditions {
 	case g.Stale != "":
 		return notRead(g.Stale, APIReachable)
 	}
-	return nil
+	return slices.DeleteFunc(g.found(APIReachable), func(c Condition) bool {
+		return !slices.ContainsFunc(g.Nodes, func(n Node) bool { return n.Name == c.Node })
+	})
+}
+
+// OfAPIServer is the condition of a control plane that runs, and whose API server commits no write that its watches see.
+func OfAPIServer(node string) Condition {
+	c := because(APIServerDown, "API server "+node, "control plane "+node+" runs, but its API server does not work").
+		advise("The other control planes serve the Kubernetes API.", inLogsOf("its pod"))
+	c.Node = node
+	return c
+}
+
+// inLogsOf is the remedy for a component of the control planes.
+func inLogsOf(pods remedy.Remedy) remedy.Remedy {
+	return "the logs of " + pods + " in kube-system have the cause; if that is a config patch, correct it, and commit it or run: " +
+		remedy.ApplyEdited(remedy.File)
 }
 
 // Silence is the condition of a Kubernetes API that does not answer.
@@ -257,9 +273,7 @@ func (g Group) leaders() (out Conditions) {
 		if component == upgradeplan.ComponentScheduler {
 			impact = "Pods keep running, but new ones are not scheduled."
 		}
-		out = append(out, because(LeaderMissing, "leader "+component, component+" has no leader").advise(impact,
-			"the logs of its pods in kube-system have the cause; if that is a config patch, correct it, and commit it or run: "+
-				remedy.ApplyEdited(remedy.File)))
+		out = append(out, because(LeaderMissing, "leader "+component, component+" has no leader").advise(impact, inLogsOf("its pods")))
 	}
 	return out
 }

@@ -19,7 +19,7 @@ type Observations struct {
 
 	// The rest is known only to the group of the control planes.
 
-	// Found are the conditions that are not True, of those that a read derives from the record: of addons, racks, and nodes of no group.
+	// Found are the conditions that are not True, of those that a read derives from the record: of addons, racks, API servers on etcd, and nodes of no group.
 	Found Conditions `json:"found,omitempty"`
 
 	Etcd []live.EtcdProblem `json:"etcd,omitempty"`
@@ -31,6 +31,26 @@ type Observations struct {
 	Database live.DatabaseHealth `json:"database,omitzero"`
 	// Backups says that the cluster is not backed up any more.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
+}
+
+// APIServersDown returns the names of the control planes with that condition, on any datastore.
+func (o Observations) APIServersDown() []string {
+	out := slices.Clone(o.Database.NotServing)
+	for _, c := range o.Found.Failing(APIReachable) {
+		out = append(out, c.Node)
+	}
+	return out
+}
+
+// OfControlPlanes returns what no soak may end with, although all nodes are Ready: a datastore that rejects writes, API servers that fail,
+// and missing leaders.
+func (o Observations) OfControlPlanes() Conditions {
+	g := Group{Observations: o}
+	out := slices.DeleteFunc(append(g.etcd(), g.databaseHealth()...), func(c Condition) bool { return c.Reason != EtcdAlarm && c.Key != KeyDatabase })
+	for _, name := range o.APIServersDown() {
+		out = append(out, OfAPIServer(name))
+	}
+	return append(out, g.leaders()...)
 }
 
 // Same reports whether two reads have found the same. It ignores the texts of errors, which may differ each time.

@@ -127,11 +127,9 @@ func (c Condition) thing() string {
 // mostUnread limits the nodes of a group for which NodeFaults says that they are not known.
 const mostUnread = 10
 
-// NodeFaults returns what the reads of a group have found wrong with its nodes, or could not find out. For control planes that includes the
-// alarms of etcd and missing leaders.
+// NodeFaults returns what the reads of a group have found wrong with its nodes, or could not find out. That includes OfControlPlanes.
 func NodeFaults(group string, o Observations) (out []cluster.NodeFault) {
-	g := Group{Observations: o}
-	found := append(slices.DeleteFunc(g.etcd(), func(c Condition) bool { return c.Reason != EtcdAlarm }), g.leaders()...)
+	found := o.OfControlPlanes()
 	for _, f := range o.Faults {
 		found = append(found, OfNode(Node{Name: f.Node, Faults: []live.MachineFault{f}}).ofOperations()...)
 	}

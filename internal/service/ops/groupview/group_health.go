@@ -65,7 +65,7 @@ func (c Cluster) word(out *Conclusion, s, planes api.GroupStatus, all health.Con
 		case one.Status == health.True, hasOwnProblem(one), isExplained(one, s, isDown, unread):
 		case one.Status == health.Unknown || one.IsWarning():
 			rest = append(rest, one)
-		case one.Type == health.DatabaseHealthy || one.Type == health.DatabaseSafe:
+		case one.Type == health.DatabaseHealthy || one.Type == health.DatabaseSafe || one.Reason == health.APIServerDown:
 			if p.What += ". " + one.Impact; s.Store == "" { // otherwise nothing was asked
 				out.causes = append(out.causes, p)
 			}
