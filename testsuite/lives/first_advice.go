@@ -47,7 +47,7 @@ var (
 	// printedAdvice is a problem with its advice.
 	printedAdvice = regexp.MustCompile(`✘ ([^\n]*)\n *→ ([^\n]*)`)
 	// instruction is a command, or one of the other things that people can do.
-	instruction = regexp.MustCompile(`\bichor [a-z-]+ (?:-f FILE|demo|resume fleet|show fleet)[\w/-]*(?: (?:--snapshot [\w/:.-]*\w|--[\w-]+|demo[\w-]*|NODE))*|` +
+	instruction = regexp.MustCompile(`\bichor [a-z-]+ (?:-f FILE|demo|resume fleet|show fleet)[\w/-]*(?: (?:--snapshot [\w/:.-]*\w|--(?:kubernetes|talos) v[\d.]*\d|--[\w-]+|demo[\w-]*|NODE))*|` +
 		strings.Join([]string{
 			string(remedy.StartMachine()), startStopped, string(remedy.Repeat()), retriesByItself, withCapacity,
 		}, "|"))

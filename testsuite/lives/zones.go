@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -125,16 +126,20 @@ func (z *zones) check(l *Life) {
 		for _, zone := range l.File.zonesOf(group) {
 			s.excused[zone] = s.excused[zone] || l.Poisoned || z.lacksCapacity(l, group, zone)
 		}
-		if rests {
-			z.judge(l, group, len(all), used)
+		if !rests {
+			continue
+		}
+		if uneven := z.judge(l, group, len(all), used); uneven == "" {
 			z.groups[group] = newSpread(len(all), used)
+		} else if group != Workers || len(all) <= l.WorkerGroup().Target { // a pause keeps a replaced machine beside its successor
+			l.T.Fatal(uneven)
 		}
 	}
 }
 
-// judge takes the machines of each zone at rest. Two broken machines may mean that their zone is down, and a group that shrinks takes
-// broken ones first.
-func (z *zones) judge(l *Life, group string, size int, used map[string]int) {
+// judge says what is wrong with the machines of each zone at rest. Two broken machines may mean that their zone is down, and a group that
+// shrinks takes broken ones first.
+func (z *zones) judge(l *Life, group string, size int, used map[string]int) string {
 	s := z.groups[group]
 	broken := map[string]int{}
 	for name := range s.unwell {
@@ -142,10 +147,11 @@ func (z *zones) judge(l *Life, group string, size int, used map[string]int) {
 	}
 	judged := slices.DeleteFunc(slices.Clone(l.File.zonesOf(group)), func(zone string) bool { return s.excused[zone] || broken[zone] >= 2 })
 	allowed := max(1, skew(s.used, judged)) + When(s.pinned || len(broken) > 0, max(0, s.size-size))
-	if skew(used, judged) > allowed {
-		l.T.Fatalf("group %s has its machines in %v, after %v, although %v had capacity; %v were not ready",
-			group, used, s.used, judged, slices.Sorted(maps.Keys(s.unwell)))
+	if skew(used, judged) <= allowed {
+		return ""
 	}
+	return fmt.Sprintf("group %s has its machines in %v, after %v, although %v had capacity; %v were not ready",
+		group, used, s.used, judged, slices.Sorted(maps.Keys(s.unwell)))
 }
 
 // skew is the difference between the fullest and the emptiest of some zones.

@@ -33,6 +33,9 @@ type row struct {
 	shows health.Reason
 	of    health.Type
 	named bool
+	// cured are the occasions whose operation ends a part of the fault, after which it shows left.
+	cured when
+	left  health.Reason
 	// mild says that the first page may call the cluster healthy beside it.
 	mild bool
 	// unreadable says that commands and the console cannot read the cluster, which they must not call healthy.
@@ -200,6 +203,9 @@ func (c *cell) wantShown() {
 
 func (c *cell) wantCondition() {
 	r := c.row
+	if c.at.is&r.cured != 0 {
+		r.shows = r.left
+	}
 	is := func(k health.Condition) bool {
 		return k.Reason == r.shows && cmp.Or(r.of, k.Type) == k.Type && (!r.named || k.Node == c.victim.Name)
 	}

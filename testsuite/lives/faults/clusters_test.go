@@ -87,7 +87,7 @@ func (s *spec) body() string {
 	case s.on == pool:
 		endpoint, more = "vip: 10.0.0.200", ""
 	case s.private && s.on == aws:
-		network, endpoint = network+", privateNodes: true", "loadBalancer: {private: true}"
+		network, endpoint = "privateNodes: true, existing: {network: vpc, subnet: subnet, cidr: 10.0.0.0/24}", "loadBalancer: {private: true}"
 	case s.private:
 		network, endpoint = "privateNodes: true, existing: {network: net, subnet: sub, cidr: 10.0.0.0/24}", "loadBalancer: {private: true}"
 	}

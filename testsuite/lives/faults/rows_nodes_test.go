@@ -143,6 +143,7 @@ func poolRows() []row {
 		return row{
 			name: of + " has a new mainboard", on: pools, plane: of == "plane", shows: shows, named: true,
 			strike: func(c *cell) { c.World.NewMainboard(c.victim.Name, "02:00:00:00:01:01", "") },
+			cured:  reboot, left: health.OtherHardware, // its next config selects the new link
 			either: operations, why: "the node works, and no step on a node causes it",
 		}
 	}
@@ -160,7 +161,7 @@ func poolRows() []row {
 			down("reset at its console", pools, func(c *cell) { c.World.ResetAtConsole(c.victim.Name) }),
 			{
 				name: "another address", on: pools, strike: func(c *cell) { c.World.MoveBoxes(map[string]string{c.victim.Name: "10.0.0.99"}) },
-				shows: health.OtherHardware, named: true, either: operations, why: "the node works, and no step on a node causes it",
+				either: operations, why: "Ichor follows the address, which a patch may set, too; an operation may wait for that",
 			},
 			{
 				name: "another image by hand", on: pools, shows: health.OtherImage, mild: true, named: true,

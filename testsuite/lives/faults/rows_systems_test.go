@@ -103,7 +103,10 @@ func accessRows() []row {
 			name: "no route to private nodes", on: clouds, needs: needs{private: true}, strike: set(world.NoRoute),
 			shows: health.NotRead, of: health.ServicesRunning,
 		}),
-		{name: "only the endpoint answers", plane: true, strike: set(world.OnlyEndpoint), why: "the cluster works, and the worker uses the endpoint"},
+		{
+			name: "only the endpoint answers", plane: true, strike: set(world.OnlyEndpoint), stops: rotation,
+			why: "the cluster works, and the worker uses the endpoint; only a rotation has to ask each API server",
+		},
 		harms(row{name: "store is away for workers", shows: health.StoreUnavailable, strike: func(c *cell) {
 			c.World.Intercept(func(_ context.Context, call world.Call) error {
 				if call.System == world.ToStore && call.By.Activity != "" {

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -37,10 +38,14 @@ type resource struct {
 	private []string
 }
 
-// existingSubnet is there before all clusters, for specs with an existing network.
-var existingSubnet = &resource{Kind: cloud.KindSubnet, item: item{
-	ID: "sub", Name: "sub", Parent: "net", Ready: true, Attributes: []cluster.Tag{{Key: inventory.AttrCIDR, Value: "10.0.0.0/24"}},
-}}
+// existingNetworks are there before all clusters, for specs that name one. The second is of AWS.
+var existingNetworks = []*resource{
+	{Kind: cloud.KindSubnet, item: item{ID: "sub", Name: "sub", Parent: "net", Ready: true, Attributes: existingRange}},
+	{Kind: "vpc", item: item{ID: "vpc", Name: "vpc", Ready: true, Attributes: existingRange}},
+	{Kind: cloud.KindSubnet, item: item{ID: "subnet", Name: "subnet", Zone: "eu-central-1a", Parent: "vpc", Ready: true, Attributes: existingRange}},
+}
+
+var existingRange = []cluster.Tag{{Key: inventory.AttrCIDR, Value: "10.0.0.0/24"}}
 
 func (a account) PlanInfrastructure(spec cloud.InfrastructureSpec) ([]cloud.Step, error) {
 	steps, err := a.vendor.PlanInfrastructure(spec)
@@ -84,10 +89,8 @@ func (w *World) resource(uid, key string) *resource {
 
 // resourceByID returns a resource, or nil.
 func (w *World) resourceByID(id string) *resource {
-	if id == existingSubnet.ID {
-		return existingSubnet
-	}
-	return firstOf(w.resources, func(r *resource) bool { return r.ID == id })
+	has := func(r *resource) bool { return r.ID == id }
+	return cmp.Or(firstOf(existingNetworks, has), firstOf(w.resources, has))
 }
 
 // removeParts deletes the resources whose parents are gone. Parents are older than their parts.
