@@ -63,11 +63,11 @@ func (w faultReader) notServing(ctx context.Context, in WatchNodesInput, rec clu
 	reached := silent || slices.Contains(answers, true) // the worker may reach the endpoint only
 	for i, n := range planes {
 		fails := reached && (runs[i] && !answers[i] || fault.Is(written[i], fault.NotYet, fault.Unavailable, fault.Ambiguous))
-		if fails && !silent && !in.knowsDown(n.Name) && (!rec.Spec.HasDatabase() || w.isChanged(ctx, rec.Ref.Name)) {
+		if fails && !silent && !in.atOnce && !in.knowsDown(n.Name) && (!rec.Spec.HasDatabase() || w.isChanged(ctx, rec.Ref.Name)) {
 			if !w.lasts(apiServerKey(in, n)) {
 				continue
 			}
-		} else {
+		} else if !fails || !in.atOnce {
 			w.suspects.Delete(apiServerKey(in, n))
 		}
 		if fails {

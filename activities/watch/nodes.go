@@ -43,6 +43,8 @@ type WatchNodesInput struct {
 	read int32
 	// at chooses the nodes of a large group whose Talos is read, so that a second read has the same. Zero means now.
 	at time.Time
+	// atOnce says that a failure counts before it has lasted, since the caller waits for its end.
+	atOnce bool
 }
 
 // MonitorReport is a read of the monitor that differs from what the group knows. Its Number says whether it has included etcd.

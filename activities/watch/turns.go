@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/wire"
@@ -79,9 +78,9 @@ type VerifyNodesInput struct {
 	Earlier bool `json:"earlier,omitempty"`
 	// OnlyReverts narrows Earlier to the baselines that the record has from a revert.
 	OnlyReverts bool `json:"onlyReverts,omitempty"`
-	// Soaked says that a canary has. Then no addon may be worse than before the change, the control planes must work, and Gates must hold.
-	Soaked bool           `json:"soaked,omitempty"`
-	Gates  []cluster.Gate `json:"gates,omitempty"`
+	// Soak has the cluster compared, too, after a canary's soak. NotesFaults asks for the Faults of the result, before that canary's turn.
+	Soak        *SoakCheck `json:"soak,omitempty"`
+	NotesFaults bool       `json:"notesFaults,omitempty"`
 	// WorseSince asks for the proof of a cure: a node that is down has not passed, and for one that has left, the machines requested since must.
 	WorseSince time.Time `json:"worseSince,omitzero"`
 	// Corrective says that the Kubernetes API may be down, since the change is to bring it back.
@@ -94,6 +93,8 @@ type VerifyNodesInput struct {
 // VerifyNodesResult has the baselines of the new machines that have passed in the place of old ones.
 type VerifyNodesResult struct {
 	Successors []cluster.NodeBaseline `json:"successors,omitempty"`
+	// Faults are those for SoakCheck.Before.
+	Faults []string `json:"faults,omitempty"`
 }
 
 // VerifyNodes returns when no node is worse than its baseline. Meanwhile the record has the baselines of those that are. Safe to repeat.
@@ -122,8 +123,11 @@ func (w *Watch) VerifyNodes(ctx context.Context, in VerifyNodesInput) (out Verif
 		if err != nil {
 			return false, "", err
 		}
-		if left, out.Successors = v.left, append(out.Successors, v.successors...); len(v.worse) == 0 && in.Soaked {
-			v.worse, err = t.worseInCluster(ctx, in.Gates)
+		if left, out.Successors = v.left, append(out.Successors, v.successors...); len(v.worse) == 0 && in.Soak != nil {
+			v.worse, err = t.worseInCluster(ctx, *in.Soak)
+		}
+		if len(v.worse) == 0 && in.NotesFaults {
+			out.Faults = t.knownOfCluster(ctx).SoakFaults()
 		}
 		if len(v.worse) == 0 {
 			return err == nil, "", err
@@ -147,29 +151,6 @@ type turns struct {
 func openTurns(ctx context.Context, w *Watch, ref cluster.Ref) (*turns, error) {
 	rec, bundle, err := activities.OpenCluster(ctx, w.Kube.Store, ref)
 	return &turns{w, rec, bundle}, err
-}
-
-// worseInCluster returns what a soak has brought to light beyond the nodes. No change but a fix begins with a fault of the control planes.
-func (t *turns) worseInCluster(ctx context.Context, gates []cluster.Gate) (health.Conditions, error) {
-	planes, err := t.States.GroupState(ctx, t.rec.Ref, cluster.ControlPlaneGroup)
-	if err != nil {
-		return nil, fault.New(fault.Unavailable, "ask the group of the control planes", "%v", err)
-	}
-	out := planes.Observed.OfControlPlanes()
-	for _, c := range health.WorseAddons(t.rec.AddonBaselines, nil, addons.Observer{Store: t.Kube.Store, Kube: t.Kube}.Conditions(ctx, t.rec)) {
-		c.Message = "addon " + c.Key + ": " + c.Message
-		out = append(out, c)
-	}
-	api, _, err := t.Kube.API(ctx, t.rec.Ref)
-	if err != nil {
-		return nil, err
-	}
-	for _, g := range gates {
-		if err := t.Kube.GateHolds(ctx, api, t.rec.Ref, g); err != nil {
-			out = append(out, health.Condition{Message: "gate " + g.Name + ": " + fault.MessageOf(err)})
-		}
-	}
-	return out, nil
 }
 
 func indexOf(all []cluster.NodeBaseline, b cluster.NodeBaseline) int {

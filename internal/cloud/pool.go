@@ -49,8 +49,8 @@ type Drainer func(ctx context.Context, m Machine) (waits string)
 type Reconciled struct {
 	// Releasing are about to be free. NotReset count as gone: they were silent for too long.
 	Releasing, NotReset []Machine
-	// Reset are those of them that this call has asked to reset, and whose Node may go. One that is releasing and has outlasted a reset is
-	// not drained again, so it needs the cordon of its Node.
+	// Reset are the dirty ones that this call has asked to reset, so that their Nodes may go. One that is releasing is not drained again, and
+	// needs the cordon of its Node if it outlasts a reset.
 	Reset []Machine
 }
 

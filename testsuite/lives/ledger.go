@@ -127,6 +127,10 @@ func (l *Life) typed(args []string) (answered func(Answer)) {
 	switch args[0] {
 	case "apply":
 		succeeded = func() { g.files[l.Latest().RunID] = l.File }
+	case "upgrade": // it continues the last change
+		if c := g.changeAt(at); c != nil {
+			succeeded = func() { g.files[l.Latest().RunID] = c.file }
+		}
 	case "pause":
 		succeeded = func() {
 			if !g.paused() {

@@ -355,6 +355,8 @@ type Lease struct {
 	Since  time.Time `json:"since"`
 	// Until is when the group checks whether the holder still runs.
 	Until time.Time `json:"until"`
+	// Down is since when the node is seen to be down; zero while it is not.
+	Down time.Time `json:"down,omitzero"`
 }
 
 // ConfigureRequest changes the configuration of a group's new machines, and its min and max. Existing

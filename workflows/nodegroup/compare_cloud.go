@@ -118,7 +118,8 @@ func (c *comparison) followMoved(moved []cluster.NodeAddress) {
 // ignores members that are kept switched off, and those in their turn.
 func (c *comparison) updateNotReady(ctx workflow.Context, out watch.InspectGroupResult) {
 	for _, m := range c.state.Members {
-		if m.Phase != api.MemberReady || m.Kept || mayBeDown(ctx, c.group, m) {
+		down := slices.Contains(out.Stopped, m.ID) || slices.Contains(out.NotReady, m.ID) || out.Unseen != "" && m.Lease != nil && !m.Lease.Down.IsZero()
+		if m.Phase != api.MemberReady || m.Kept || inTurn(c.group, workflow.Now(ctx), m, down) {
 			continue
 		}
 		noteReported(m, out.Reported)
@@ -132,7 +133,7 @@ func (c *comparison) updateNotReady(ctx workflow.Context, out watch.InspectGroup
 			c.readiness.confirmNotReady(ctx, m)
 		case out.Unseen == "" || m.NotReady.IsZero():
 			c.readiness.clearNotReady(ctx, m)
-			noteLease(m)
+			noteLease(c.group, m)
 		}
 	}
 }

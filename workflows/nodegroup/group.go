@@ -29,6 +29,8 @@ type group struct {
 	// replacesFirstNodes is false in runs that began before runbook.Release3. There a first worker node that loses its machine fails,
 	// and no member is watched before all first ones have been ready.
 	replacesFirstNodes bool
+	// watchesTurns is false in runs that began before runbook.Release3. There nothing is noted of a leased member.
+	watchesTurns bool
 	// asksConsent is false in runs that began before runbook.Release3. There a removal by hand is the consent to any loss.
 	asksConsent bool
 	// stalled says that hasStalled was true in this run.

@@ -47,13 +47,13 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 	case m.Leaving() && !mine:
 		return out, runbook.Fail(fault.Conflict, "%s is being deleted", m.Name)
 	}
-	since := now
+	was := api.Lease{Since: now}
 	if mine {
-		since = m.Lease.Since
+		was = *m.Lease
 	}
-	m.Lease = &api.Lease{Holder: in.Holder, Reason: in.Reason, Since: since, Until: now.Add(l.trusted())}
+	m.Lease = &api.Lease{Holder: in.Holder, Reason: in.Reason, Since: was.Since, Until: now.Add(l.trusted()), Down: was.Down}
 	if in.Reason != "" {
-		noteLease(m)
+		noteLease(l.group, m)
 	}
 	l.state.Generation++
 	return activities.LeaseResult{Held: true, Message: "until " + m.Lease.Until.UTC().Format(time.RFC3339)}, nil
@@ -63,13 +63,13 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 func (l *leases) endLease(now time.Time, m *api.Member, compare time.Time) {
 	m.Lease, l.dirty = nil, true
 	l.state.Generation++
-	noteLease(m)
+	noteLease(l.group, m)
 	l.compareSoon(compare)
 }
 
 // noteLease gives a member whose node is ready the reason of its lease as its note, or none.
-func noteLease(m *api.Member) {
-	if m.Phase != api.MemberReady || !m.NotReady.IsZero() {
+func noteLease(g *group, m *api.Member) {
+	if m.Phase != api.MemberReady || !m.NotReady.IsZero() && g.watchesTurns {
 		return
 	}
 	if m.Note = ""; m.Lease != nil {
@@ -77,13 +77,23 @@ func noteLease(m *api.Member) {
 	}
 }
 
-// mayBeDown reports whether a member's lease explains a node that is down: its holder may reboot it. A turn that takes longer hides nothing, so
-// that the node has its conditions by the time that the operation blocks. No group repairs a leased member.
-func mayBeDown(ctx workflow.Context, g *group, m *api.Member) bool {
-	return m.Lease != nil && (workflow.Now(ctx).Sub(m.Lease.Since) < turnTime(g) || !runbook.Since(ctx, runbook.Release3))
+// inTurn notes whether the node of a leased member is down, and reports whether the group ignores that, since the holder may reboot it. One that
+// stays down has its conditions by about the time that the operation blocks. No group repairs a leased member.
+func inTurn(g *group, now time.Time, m *api.Member, down bool) bool {
+	switch {
+	case m.Lease == nil || !g.watchesTurns:
+		return m.Lease != nil
+	case !down:
+		m.Lease.Down = time.Time{}
+	case m.Lease.Down.IsZero():
+		m.Lease.Down = now
+	}
+	return m.NotReady.IsZero() && !staysDown(g, now, m.Lease)
 }
 
-func turnTime(g *group) time.Duration { return g.Timing().Joined * 2 / 3 }
+func staysDown(g *group, now time.Time, l *api.Lease) bool {
+	return !l.Down.IsZero() && now.Sub(l.Down) >= g.Timing().Joined/2
+}
 
 // membersPerComparison is the size of a group from which returned leases cause comparisons less often, since each stores all members
 // in the history: by default one a minute for 100 members, and one in five minutes for 500.
@@ -126,7 +136,7 @@ func (l *leases) checkExpiredLeases(now time.Time) {
 			if out.RunID != "" {
 				m.Lease.Until = workflow.Now(ctx).Add(l.trusted())
 				l.dirty = true // for the timer
-				if late := workflow.Now(ctx).Sub(lease.Since) - turnTime(l.group); late < l.trusted() && !mayBeDown(ctx, l.group, m) {
+				if m.NotReady.IsZero() && staysDown(l.group, workflow.Now(ctx), lease) {
 					l.compareSoon(workflow.Now(ctx)) // the watch reports only changes
 				}
 				return

@@ -190,7 +190,7 @@ func (w *readiness) handleNodeStatus(ctx workflow.Context, in watch.WatchNodesIn
 	for _, m := range w.state.Members {
 		name := strings.TrimPrefix(m.Name, w.nodeNamePrefix())
 		switch is, was := slices.Contains(out.Down, name), slices.Contains(in.Known.Down, name); {
-		case m.Phase != api.MemberReady || mayBeDown(ctx, w.group, m):
+		case m.Phase != api.MemberReady || inTurn(w.group, now, m, is):
 		case is && m.NotReady.IsZero():
 			w.markNotReady(ctx, m, nodeNotReady)
 			w.compareSoon(now)
@@ -261,6 +261,8 @@ func (w *readiness) clearNotReady(ctx workflow.Context, m *api.Member) {
 	w.markStarted(m)
 	m.NotReady, m.Survivor = time.Time{}, false
 	w.setPhase(workflow.Now(ctx), m.ID, m.Phase, "")
-	noteLease(m)
+	if w.watchesTurns {
+		noteLease(w.group, m)
+	}
 	workflow.GetLogger(ctx).Info("a node is ready again", "cluster", w.in.Cluster.Name, "group", w.in.Group, "node", m.Name)
 }

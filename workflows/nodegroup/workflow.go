@@ -23,6 +23,7 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	ctx, _ = workflow.NewDisconnectedContext(ctx)
 	r := newRun(ctx, in)
 	r.replacesFirstNodes, r.asksConsent = runbook.Since(ctx, runbook.Release3), runbook.Since(ctx, runbook.Release3)
+	r.watchesTurns = runbook.Since(ctx, runbook.Release3)
 	if r.placesBySlot = !runbook.Since(ctx, runbook.Release3); !r.placesBySlot {
 		r.takeOverPlaces()
 	}

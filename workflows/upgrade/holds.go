@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
@@ -28,6 +29,8 @@ type Holds struct {
 	soak    cluster.Soak
 	unsaved bool
 	saving  bool
+	// faults are those for the next soak.
+	faults []string
 }
 
 // saveAgain is the time between two attempts to write the record.
@@ -138,11 +141,12 @@ func (r *rollout) next(ctx workflow.Context) upgradeplan.RolloutDecision {
 	}
 	items, strategy, continues := c.Continue(r.items(), *r.Strategy, now)
 	own, group := upgradeplan.BegunSoak(items, strategy)
-	if r.soaks = own.Active(); h.on && !continues && own.Follows(h.soak) {
+	r.soaked = own.Active() || h.soak.Active() && h.soak.Stage == c.Stage && !c.Exists && strategy.Soak > 0 && !slices.ContainsFunc(items, isDoneWorker)
+	if h.on && !continues && own.Follows(h.soak) {
 		if n := len(r.State.Replaced); n > 0 && (r.PlanProgress.work == api.WorkReplace || r.replaces(group) && r.PlanProgress.work != api.WorkKubelet) {
 			own.Canary = r.State.Replaced[n-1]
 		}
-		own.Stage, own.OfSpec = c.Stage, upgradeplan.StrategyOf(r.Cluster.Resolved.Spec).Soak
+		own.Stage, own.OfSpec, own.Faults = c.Stage, upgradeplan.StrategyOf(r.Cluster.Resolved.Spec).Soak, h.faults
 		h.soak, h.unsaved = own, true
 	}
 	if r.PlanProgress.work == api.WorkReplace {
@@ -155,4 +159,8 @@ func (r *rollout) next(ctx workflow.Context) upgradeplan.RolloutDecision {
 		d.Start = nil // the run plans again first, when no node is in progress
 	}
 	return d
+}
+
+func isDoneWorker(n upgradeplan.RolloutNode) bool {
+	return n.Role == cluster.RoleWorker && n.State == upgradeplan.RolloutDone
 }

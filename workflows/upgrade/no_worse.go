@@ -47,11 +47,11 @@ func (s *Scope) keepBaselines(passed ...cluster.NodeBaseline) {
 // their cure. Nor does a fix wait for nodes that the pre-flight has accepted as broken, or that it replaces later.
 // A revert waits only for those that a revert has left worse.
 func (c *Control) AwaitOthers(ctx workflow.Context, next []string) error {
-	return awaitOthers(ctx, c, next, false)
+	return awaitOthers(ctx, c, next, watch.VerifyNodesInput{})
 }
 
-// awaitOthers also compares the cluster if a canary has soaked, unless the change is a fix.
-func awaitOthers(ctx workflow.Context, c *Control, next []string, soaked bool) error {
+// awaitOthers is AwaitOthers with what else an input asks for.
+func awaitOthers(ctx workflow.Context, c *Control, next []string, in watch.VerifyNodesInput) error {
 	if !runbook.Since(ctx, runbook.Release3) {
 		return nil
 	}
@@ -60,10 +60,7 @@ func awaitOthers(ctx workflow.Context, c *Control, next []string, soaked bool) e
 			next = append(next, n.Machine)
 		}
 	}
-	in := watch.VerifyNodesInput{Spared: next, OnlyReverts: c.State.Fix == upgradeplan.Reverts}
-	if soaked && c.State.Fix == "" {
-		in.Soaked, in.Gates = true, c.Strategy.Gates
-	}
+	in.Spared, in.OnlyReverts = next, c.State.Fix == upgradeplan.Reverts
 	return awaitNodes(ctx, c, in)
 }
 
@@ -80,15 +77,17 @@ func awaitNodes(ctx workflow.Context, c *Control, in watch.VerifyNodesInput) err
 	}
 	for {
 		since := workflow.Now(ctx)
-		if canary, _ := c.Cluster.identify(c.Holds.soak.Canary); slices.Contains(c.State.Skipped, canary) {
-			in.Soaked = false // people have accepted what it has led to
+		if in.Soak != nil && slices.Contains(c.State.Approved, soakKey(c.Holds.soak)) {
+			return nil
 		}
 		in.Baselines, in.Accepted = c.State.Baselines, slices.Concat(c.State.Skipped, c.PlanProgress.accepted)
 		out, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Waiting("conditions of the changed nodes", c.Book.Timing().Joined/3),
 			runbook.A.Watch.VerifyNodes, in)
 		switch kind := runbook.KindOf(err); {
 		case kind != fault.NotYet && kind != fault.Unavailable && kind != fault.Ambiguous:
-			c.keepBaselines(out.Successors...)
+			if c.keepBaselines(out.Successors...); in.NotesFaults {
+				c.Holds.faults = out.Faults
+			}
 			c.PlanProgress.accepted = nil // the record has forgotten them, and their next turns count again
 			return err
 		case c.Book.Cancelled():
@@ -101,10 +100,14 @@ func awaitNodes(ctx workflow.Context, c *Control, in watch.VerifyNodesInput) err
 			})...)
 		}
 		why := "worse than before: " + runbook.MessageOf(err)
+		var soak cluster.Soak
+		if in.Soak != nil {
+			soak, why = c.Holds.soak, "after the soak of "+c.Holds.soak.Canary+", the cluster is "+why
+		}
 		err = c.whileIdle(ctx, func() error {
 			blocked, stop := workflow.WithCancel(ctx)
-			defer func() { stop(); c.PlanProgress.worse = false }()
-			c.PlanProgress.worse = true
+			defer func() { stop(); c.PlanProgress.worse, c.PlanProgress.soak = false, cluster.Soak{} }()
+			c.PlanProgress.worse, c.PlanProgress.soak = true, soak
 			workflow.GoNamed(blocked, "cure", func(ctx workflow.Context) { awaitCure(ctx, c, in, since) })
 			return c.WaitForOperator(ctx, why)
 		})
@@ -132,9 +135,11 @@ func awaitCure(ctx workflow.Context, c *Control, in watch.VerifyNodesInput, sinc
 	}
 }
 
-// awaitEarlier is AwaitOthers before a rollout starts nodes.
+// awaitEarlier is AwaitOthers before a rollout starts nodes. It also notes how the cluster is before a canary, and compares that after its soak.
+// A fix does neither.
 func (r *rollout) awaitEarlier(ctx workflow.Context) error {
-	if !r.HasTurns(ctx) && !r.soaks {
+	judges := r.State.Fix == "" && (r.soaked || r.Strategy.Canary && r.Strategy.Soak > 0) && runbook.Since(ctx, runbook.Release3)
+	if !r.HasTurns(ctx) && !judges {
 		return nil
 	}
 	var next []string
@@ -143,8 +148,16 @@ func (r *rollout) awaitEarlier(ctx workflow.Context) error {
 			next = append(next, n.Machine)
 		}
 	}
-	return awaitOthers(ctx, r.control, next, r.soaks)
+	if err := awaitOthers(ctx, r.control, next, watch.VerifyNodesInput{NotesFaults: judges && !r.soaked}); err != nil || !judges || !r.soaked {
+		return err
+	}
+	check := watch.SoakCheck{Before: r.control.Holds.soak.Faults, DueAddons: r.Cluster.Resolved.DueAddons, Gates: r.Strategy.Gates}
+	r.control.Holds.faults = check.Before // for the next canary, if this one is gone
+	return awaitOthers(ctx, r.control, next, watch.VerifyNodesInput{Soak: &check})
 }
+
+// soakKey is in UpgradeState.Approved once people have accepted what a soak has led to.
+func soakKey(s cluster.Soak) string { return "soak of " + s.Canary + ": " + s.Stage }
 
 // worseFirst moves the nodes that an earlier operation has left worse before the others of their role, so that a fix proves itself on them.
 func worseFirst(items []upgradeplan.RolloutNode, worse []cluster.NodeBaseline) {

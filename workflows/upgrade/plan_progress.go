@@ -26,6 +26,8 @@ type PlanProgress struct {
 	// they cannot be skipped.
 	worse    bool
 	accepted []string
+	// soak is the one after which the cluster is worse, if that is the cause.
+	soak cluster.Soak
 }
 
 // Enter makes the first stage that is not done the current one, and returns it with the name of its step.

@@ -40,8 +40,8 @@ type rollout struct {
 	trials map[string]string
 	// serves says that Kubernetes reported a ready node when the nodes were last read.
 	serves bool
-	// soaks says that the canary is the only worker node that has the stage, and has a soak.
-	soaks bool
+	// soaked says that a canary has got the stage and a soak, and that this run has changed no other worker node since.
+	soaked bool
 	// stage is the one that it rolls out, and advanced that of Stages.
 	stage    upgradeplan.Stage
 	advanced *bool

@@ -19,7 +19,7 @@ func (s skipper) validate(name string) error {
 	if name == "" {
 		return runbook.Fail(fault.Invalid, "node: is required")
 	}
-	if s.onlyAccepts(name) {
+	if s.onlyAccepts(name) || s.acceptsSoak(name) {
 		return nil
 	}
 	if err := s.validateOlderAPI(name); err != nil {
@@ -75,8 +75,17 @@ func (s skipper) onlyAccepts(name string) bool {
 	return s.PlanProgress.worse && s.validateOlderAPI(name) != nil
 }
 
+// acceptsSoak reports whether the request names the canary after whose soak the cluster is worse.
+func (s skipper) acceptsSoak(name string) bool {
+	return s.PlanProgress.soak.Active() && (name == s.PlanProgress.soak.Canary || s.Cluster.NameOf(name) == s.PlanProgress.soak.Canary)
+}
+
 // skip skips a node, in the current and all later stages.
 func (s skipper) skip(name string) string {
+	if s.acceptsSoak(name) {
+		s.State.Approved, s.PlanProgress.worse = append(s.State.Approved, soakKey(s.PlanProgress.soak)), false
+		return "the cluster is accepted as it is after the soak; " + s.PlanProgress.soak.Canary + " keeps its later turns"
+	}
 	id, _ := s.Cluster.identify(name)
 	if s.onlyAccepts(name) {
 		s.PlanProgress.accepted = append(s.PlanProgress.accepted, id)

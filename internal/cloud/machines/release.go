@@ -129,7 +129,7 @@ func (p *Provider) reset(ctx context.Context, bundle secrets.Value, c cluster.Cl
 	if unlessUnanswered(err) != nil {
 		return out, fault.New(fault.Unavailable, "reset "+c.Name, "%s", fault.MessageOf(err))
 	}
-	out.reset = c.State == cluster.ClaimDirty || c.Use.Resets <= 1
+	out.reset = c.State == cluster.ClaimDirty
 	return out, nil
 }
 

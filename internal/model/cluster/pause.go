@@ -38,6 +38,8 @@ type Soak struct {
 	Stage  string `json:"stage"`
 	// Groups had nodes that waited for the canary, or the canary itself.
 	Groups []string `json:"groups,omitempty"`
+	// Faults name what was wrong with the cluster before the canary's turn.
+	Faults []string `json:"faults,omitempty"`
 	// Ended says that a change has succeeded since.
 	Ended bool `json:"ended,omitempty"`
 }

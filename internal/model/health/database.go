@@ -51,12 +51,9 @@ func (g Group) databaseHealth() Conditions {
 	}
 	for _, m := range g.notServing() {
 		c := OfAPIServer(m.Name)
-		switch {
-		case slices.Contains(db.Behind, m.Name):
+		if c.Impact = g.impactOfAPIServers(len(db.NotServing)); slices.Contains(db.Behind, m.Name) {
 			c.Message = "control plane " + m.Name + " runs, but the watches of its API server do not see new writes"
 			c.Impact = "Controllers and kubelets that use it miss changes."
-		case len(db.NotServing) >= len(g.Members):
-			c.Impact = "Kubernetes cannot make changes."
 		}
 		c = c.advise(c.Impact+" Node repair has stopped.", g.kineRemedy(m))
 		out = append(out, c)

@@ -177,16 +177,26 @@ func (g Group) reachability() Conditions {
 	case g.Stale != "":
 		return notRead(g.Stale, APIReachable)
 	}
-	return slices.DeleteFunc(g.found(APIReachable), func(c Condition) bool {
+	out := slices.DeleteFunc(g.found(APIReachable), func(c Condition) bool {
 		return !slices.ContainsFunc(g.Nodes, func(n Node) bool { return n.Name == c.Node })
 	})
+	for i := range out {
+		out[i].Impact = g.impactOfAPIServers(len(out))
+	}
+	return out
+}
+
+func (g Group) impactOfAPIServers(down int) string {
+	if down >= len(g.Members) {
+		return "Kubernetes cannot make changes."
+	}
+	return "The other control planes serve the Kubernetes API."
 }
 
 // OfAPIServer is the condition of a control plane that runs, and whose API server commits no write that its watches see.
 func OfAPIServer(node string) Condition {
-	c := because(APIServerDown, "API server "+node, "control plane "+node+" runs, but its API server does not work").
-		advise("The other control planes serve the Kubernetes API.", inLogsOf("its pod"))
-	c.Node = node
+	c := because(APIServerDown, "API server "+node, "control plane "+node+" runs, but its API server does not work")
+	c.Node, c.Remedy = node, inLogsOf("its pod")
 	return c
 }
 

@@ -42,8 +42,7 @@ func (o Observations) APIServersDown() []string {
 	return out
 }
 
-// OfControlPlanes returns what no soak may end with, although all nodes are Ready: a datastore that rejects writes, API servers that fail,
-// and missing leaders.
+// OfControlPlanes returns what may be wrong although all nodes are Ready: a datastore that rejects writes, API servers, and missing leaders.
 func (o Observations) OfControlPlanes() Conditions {
 	g := Group{Observations: o}
 	out := slices.DeleteFunc(append(g.etcd(), g.databaseHealth()...), func(c Condition) bool { return c.Reason != EtcdAlarm && c.Key != KeyDatabase })
@@ -51,6 +50,26 @@ func (o Observations) OfControlPlanes() Conditions {
 		out = append(out, OfAPIServer(name))
 	}
 	return append(out, g.leaders()...)
+}
+
+// ofSoak adds the addons to OfControlPlanes.
+func (o Observations) ofSoak() Conditions {
+	return append(o.OfControlPlanes(), Group{Observations: o}.found(AddonHealthy)...)
+}
+
+// SoakFaults names what is wrong with the control planes and the addons before the turn of a canary.
+func (o Observations) SoakFaults() (out []string) {
+	for _, c := range o.ofSoak() {
+		if c.Status == False {
+			out = append(out, c.thing())
+		}
+	}
+	return out
+}
+
+// WorseAfterSoak returns their conditions that are not True, and that an earlier result of SoakFaults lacks.
+func (o Observations) WorseAfterSoak(before []string) Conditions {
+	return slices.DeleteFunc(o.ofSoak(), func(c Condition) bool { return slices.Contains(before, c.thing()) })
 }
 
 // Same reports whether two reads have found the same. It ignores the texts of errors, which may differ each time.

@@ -42,7 +42,7 @@ type row struct {
 	unreadable bool
 
 	// Where it stops an operation, no other node has a turn and there is no success. Where it fails one, there is no success, but turns that it
-	// does not concern may follow. Where either is right, only the promises of the world count. All other operations go on to their success.
+	// does not concern may follow. Where either is right, the first page has to show that there is none. All other operations go on to their success.
 	stops, fails, either when
 	// quiet are the occasions on which nothing brings it to light, and never those on which it cannot strike.
 	quiet, never when
@@ -123,7 +123,7 @@ func (c *cell) run() {
 	case is == wave:
 		time.Sleep(soakTime + 5*time.Minute)
 	default:
-		time.Sleep(watchTime + time.Duration(lives.When(is == canary, 1))*soakTime/2)
+		time.Sleep(watchTime)
 	}
 	c.wantShown()
 	if c.at.is&(c.row.stops|rest) != 0 {
@@ -190,7 +190,7 @@ func (c *cell) wantShown() {
 		}
 	case r.shows != "" && c.at.is&r.quiet == 0:
 		c.wantCondition()
-	case holds:
+	case holds, c.at.is&r.either != 0 && !c.succeeded():
 		if page := c.firstPage(); strings.Contains(rowOf(page), ">Healthy<") && !strings.Contains(page, `class="card attention"`) {
 			c.T.Errorf("the first page asks for no attention: %s", words(page))
 		}

@@ -123,7 +123,7 @@ func (c *cell) reachCanary() {
 			return m.Talos == lives.TalosVersions[c.spec.talos] && m.Ready && !m.Cordoned
 		})
 	})
-	time.Sleep(time.Minute)
+	time.Sleep(soakTime - 3*time.Minute) // too late for the group's own reads
 }
 
 // create makes the cluster, by a source if the occasion or the fault needs one.

@@ -40,7 +40,7 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	switch {
 	case s.Upgrade != nil:
 		if s.Upgrade.Blocked != "" {
-			u := withWorseNode(*s.Upgrade, s.record.NodeBaselines)
+			u := withWorseNode(*s.Upgrade, s.record)
 			out = append(out, report.Problem{
 				Node: blockedNode(*s.Upgrade).Name, What: "Blocked: " + s.Upgrade.Blocked, Do: unblockAdvice(name, u, isHeldByLoss(s, now)),
 				Actions: unblockActions(u),
@@ -145,8 +145,12 @@ func blockedNode(s api.UpgradeStatus) api.NodeRoll {
 	return s.Nodes[i]
 }
 
-// withWorseNode counts the only node that is worse after its turn as the last failed one.
-func withWorseNode(s api.UpgradeStatus, worse []cluster.NodeBaseline) api.UpgradeStatus {
+// withWorseNode counts the only node that is worse after its turn as the last failed one. Without any, that is the canary.
+func withWorseNode(s api.UpgradeStatus, rec cluster.Record) api.UpgradeStatus {
+	worse := rec.NodeBaselines
+	if len(worse) == 0 && rec.Soak.Active() {
+		worse = []cluster.NodeBaseline{{Node: cluster.NodeAddress{Name: rec.Soak.Canary}}}
+	}
 	if len(worse) == 1 && worse[0].Replaced.IsZero() {
 		s.Nodes = append(slices.Clip(s.Nodes), api.NodeRoll{RolloutNode: upgradeplan.RolloutNode{Name: worse[0].Node.Name, State: upgradeplan.RolloutFailed}})
 	}
