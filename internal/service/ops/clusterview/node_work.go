@@ -68,7 +68,8 @@ func outlivingWork(ctx context.Context, t client.Client, l *runs.Lifecycle, ids 
 	return out, nil
 }
 
-// queryNodeWork adds the work on nodes that has outlived its operation. A brief state has only the work that holds a lease.
+// queryNodeWork adds the work on nodes that has outlived its operation. A brief state has only the work that holds a lease and, after an
+// operation that has not completed, that which replaces a machine.
 func queryNodeWork(ctx context.Context, t client.Client, s *ClusterStatus) {
 	ctx, cancel := context.WithTimeout(ctx, runs.QueryTimeout)
 	defer cancel()
@@ -77,9 +78,11 @@ func queryNodeWork(ctx context.Context, t client.Client, s *ClusterStatus) {
 	if !s.brief {
 		ids, unlisted = listNodeWork(ctx, t, s.Cluster.Name)
 	}
+	broken := s.Lifecycle != nil && !s.Lifecycle.Running && s.Lifecycle.Status != runs.RunCompleted
 	for _, g := range s.Groups {
 		for _, m := range g.Members {
-			if id := cluster.NodeWorkID(s.Cluster.Name, m.Name); m.Lease != nil && m.Lease.Holder == id {
+			replaced := broken && (m.Leaving() || slices.ContainsFunc(g.Members, func(o api.GroupMember) bool { return o.Surge && o.For == m.ID }))
+			if id := cluster.NodeWorkID(s.Cluster.Name, m.Name); replaced || m.Lease != nil && m.Lease.Holder == id {
 				ids = append(ids, id)
 			}
 		}
