@@ -16,8 +16,8 @@ import (
 
 // fixedSeeds run without LIVES. They have a pause with a newer commit, a renamed group, starts through Temporal and a silent survivor.
 // Seed 5 has waves, with a halt and an approval. Seeds 8 and 9 have the two kinds of kine, and seed 11 has new addresses.
-// Seed 42 risks the data of worker nodes, and seed 6 loses Temporal or has a second installation.
-var fixedSeeds = []uint64{3, 4, 5, 6, 7, 8, 9, 11, 42}
+// Seed 42 risks the data of worker nodes, and seed 6 loses Temporal or has a second installation. Seed 2 has two faults at once.
+var fixedSeeds = []uint64{2, 3, 4, 5, 6, 7, 8, 9, 11, 42}
 
 // poolSeeds run on a pool with them. They have a replacement that outlasts a revert, and a dirty machine that returns.
 // Seed 47 has no spare, and a machine that gets a new mainboard and later dies. Seeds 1, 31 and 61 have racks.

@@ -23,6 +23,8 @@ func TestMain(m *testing.M) { lives.Main(m) }
 var sample = []string{
 	"worker hangs/canary/cloudscale", "worker hangs/replacement/machines", "worker loses its data disk/talos/machines", "cloud is away/rest/aws",
 	"leases are refused/wave/openstack", "worker is deleted/reboot/openstack", "Git is away/rest/aws",
+	"worker is stopped/reboot/aws", "worker loses its data disk/replacement/machines", "resets are ignored/replacement/machines",
+	"gate fails/canary/cloudscale", "API server commits nothing/canary/openstack", "watches are behind/config/machines",
 }
 
 func TestMatrix(t *testing.T) {

@@ -97,13 +97,14 @@ func machineRows() []row {
 	vanish := func(c *cell) { c.World.Vanish(c.victim.Name) }
 	swap := func(c *cell) { c.World.SwapAddresses(c.victim.Name, c.Names(lives.Planes)[0]) }
 	const replaced = "its group creates another at once, and " + soakMayEnd
+	proof := needs{flags: "--joined-deadline 15m"} // the default: AWS takes five minutes to prove that a new machine is absent
 	return append(
 		onBoth(harms(row{
 			name: "is stopped", on: clouds, strike: func(c *cell) { c.World.SwitchOff(c.victim.Name) }, shows: health.MachineStopped, named: true,
 		})),
-		row{name: "worker is deleted", on: clouds, strike: vanish, either: soaks, why: replaced},
+		row{name: "worker is deleted", on: clouds, needs: proof, strike: vanish, either: soaks, why: replaced},
 		row{
-			name: "worker is withdrawn", on: clouds, either: soaks, why: replaced,
+			name: "worker is withdrawn", on: clouds, needs: proof, either: soaks, why: replaced,
 			strike: func(c *cell) { c.World.EndAsRefused(c.victim.Name, noHost) },
 		},
 		harms(row{name: "plane is deleted", on: clouds, plane: true, strike: vanish, shows: health.MachineGone, named: true}),

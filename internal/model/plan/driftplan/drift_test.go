@@ -129,6 +129,10 @@ func TestMachineDrift(t *testing.T) {
 	if got := MachineDrift("demo", s, groups[:1], member[:1], there); len(got) > 0 {
 		t.Errorf("a group that did not answer: %+v", got)
 	}
+	joining := []GroupMachine{{ID: "c", Group: cluster.ControlPlaneGroup}, member[1], {ID: "w3", Group: "web"}}
+	if got := MachineDrift("demo", s, groups, joining, there); len(got) != 2 || !got[0].Watched || !got[1].Watched {
+		t.Errorf("the status would keep machines as missing that have joined since: %+v", got)
+	}
 }
 
 func TestNewerNodesBlock(t *testing.T) {
