@@ -33,7 +33,7 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 	case in.Release && !mine:
 		return activities.LeaseResult{Message: "not held"}, nil
 	case in.Release:
-		l.endLease(now, m, l.afterLease(ctx))
+		l.endLease(m, l.afterLease(ctx))
 		return activities.LeaseResult{Message: "returned"}, nil
 	case l.state.Ending:
 		return out, l.halted()
@@ -60,7 +60,7 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 }
 
 // endLease ends the lease of a member. The group may have ignored changes of its machine, so it compares itself with the cloud at a time.
-func (l *leases) endLease(now time.Time, m *api.Member, compare time.Time) {
+func (l *leases) endLease(m *api.Member, compare time.Time) {
 	m.Lease, l.dirty = nil, true
 	l.state.Generation++
 	noteLease(l.group, m)
@@ -141,7 +141,7 @@ func (l *leases) checkExpiredLeases(now time.Time) {
 				}
 				return
 			}
-			l.endLease(workflow.Now(ctx), m, workflow.Now(ctx))
+			l.endLease(m, workflow.Now(ctx))
 		})
 	}
 }
