@@ -124,6 +124,9 @@ func (c *cell) run() {
 		time.Sleep(soakTime + 5*time.Minute)
 	default:
 		time.Sleep(watchTime)
+		if is&r.either != 0 && c.Busy() && c.Progress().Blocked == "" {
+			time.Sleep(watchTime) // no flag shortens the deadline of an installation
+		}
 	}
 	c.wantShown()
 	if c.at.is&(c.row.stops|rest) != 0 {
