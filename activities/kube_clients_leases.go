@@ -225,13 +225,20 @@ func (k *KubeClients) WatchWrite(ctx context.Context, rec cluster.Record, bundle
 	writing, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	failure := api.WatchWrite(writing)
-	if failure == nil || fault.Is(failure, fault.NotYet) {
-		return failure
-	}
-	reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
-	defer cancel()
-	if own, err := api.APIServerLease(reading, node.Name); err == nil && time.Since(own.Renewed) < ownLeaseAge {
+	if failure != nil && !fault.Is(failure, fault.NotYet) && k.RenewsOwnLease(ctx, rec, bundle, node.Address, node) {
 		return nil
 	}
 	return failure
+}
+
+// RenewsOwnLease reports whether the API server of a node is seen to do that, by the one at an address, or else through the endpoint.
+func (k *KubeClients) RenewsOwnLease(ctx context.Context, rec cluster.Record, bundle secrets.Value, address string, node cluster.NodeAddress) bool {
+	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+	defer cancel()
+	api, err := k.cached(ctx, rec, bundle, address)
+	if err != nil {
+		return false
+	}
+	own, err := api.APIServerLease(ctx, node.Name)
+	return err == nil && time.Since(own.Renewed) < ownLeaseAge
 }

@@ -46,23 +46,42 @@ func (in WatchNodesInput) knowsDown(name string) bool {
 	return has(in.Known.Observations) || in.First != nil && has(in.First.Seen.Observations)
 }
 
-// notServing returns the watched control planes whose API server commits no write that its watches see, although their etcd works. Without
-// that Talos runs none. behind are those of them that commit it. A write that is refused, as by a policy, says nothing.
+// apiServerSeen is what one read has seen of the API server of a control plane.
+type apiServerSeen struct {
+	// runs says that its etcd works. Without that Talos runs none. etcdSilent says that this is not known.
+	runs, etcdSilent bool
+	// answers says that the worker reaches it, and written is the result of a write then. Otherwise renews says that its own Lease is fresh.
+	answers, renews bool
+	written         error
+}
+
+func (w faultReader) askAPIServer(ctx context.Context, rec cluster.Record, bundle secrets.Value, n cluster.NodeAddress) (s apiServerSeen) {
+	asking, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+	defer cancel()
+	h, err := w.Kube.Machines.EtcdHealth(asking, bundle, n.Address)
+	s.etcdSilent, s.runs = err != nil, err == nil && h.Running && h.Leader != 0 && !h.Learner
+	if s.answers = s.runs && w.Kube.Serves(ctx, rec, bundle, n.Address); s.answers {
+		s.written = w.Kube.WatchWrite(ctx, rec, bundle, n)
+	}
+	return s
+}
+
+// notServing returns the watched control planes whose API server commits no write that its watches see, although their etcd works. behind are
+// those of them that commit it. A write that is refused, as by a policy, says nothing, and silence does not end a known failure.
 //
 // Reboots and operations restart API servers, so a failure has to last. With kine it counts at once at rest, since repair has to wait for it.
 func (w faultReader) notServing(ctx context.Context, in WatchNodesInput, rec cluster.Record, bundle secrets.Value, silent bool) (out, behind []string) {
-	planes := rec.ControlPlanes
-	runs, answers, written := make([]bool, len(planes)), make([]bool, len(planes)), make([]error, len(planes))
+	planes := slices.DeleteFunc(slices.Clone(rec.ControlPlanes), func(n cluster.NodeAddress) bool { return !in.watches(n.Name) })
+	seen := make([]apiServerSeen, len(planes))
 	_ = attempt.Each(planes, func(i int, n cluster.NodeAddress) error {
-		runs[i] = in.watches(n.Name) && hasQuorum(ctx, w.Watch, bundle, n.Address)
-		if answers[i] = runs[i] && w.Kube.Serves(ctx, rec, bundle, n.Address); answers[i] {
-			written[i] = w.Kube.WatchWrite(ctx, rec, bundle, n)
+		if seen[i] = w.askAPIServer(ctx, rec, bundle, n); seen[i].runs && !seen[i].answers && !silent {
+			seen[i].renews = w.Kube.RenewsOwnLease(ctx, rec, bundle, "", n)
 		}
 		return nil // no answer is a result
 	})
-	reached := silent || slices.Contains(answers, true) // the worker may reach the endpoint only
+	reached := silent || slices.ContainsFunc(seen, func(s apiServerSeen) bool { return s.answers }) // the worker may reach the endpoint only
 	for i, n := range planes {
-		fails := reached && (runs[i] && !answers[i] || fault.Is(written[i], fault.NotYet, fault.Unavailable, fault.Ambiguous))
+		fails := seen[i].fails(reached, in.knowsDown(n.Name), silent || in.names(in.Known.Down, n.Name))
 		if fails && !silent && !in.atOnce && !in.knowsDown(n.Name) && (!rec.Spec.HasDatabase() || w.isChanged(ctx, rec.Ref.Name)) {
 			if !w.lasts(apiServerKey(in, n)) {
 				continue
@@ -73,7 +92,7 @@ func (w faultReader) notServing(ctx context.Context, in WatchNodesInput, rec clu
 		if fails {
 			out = append(out, n.Name)
 		}
-		if fault.Is(written[i], fault.NotYet) {
+		if fault.Is(seen[i].written, fault.NotYet) {
 			behind = append(behind, n.Name)
 		}
 	}
@@ -82,11 +101,16 @@ func (w faultReader) notServing(ctx context.Context, in WatchNodesInput, rec clu
 	return out, behind
 }
 
-func hasQuorum(ctx context.Context, w *Watch, bundle secrets.Value, address string) bool {
-	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
-	defer cancel()
-	h, err := w.Kube.Machines.EtcdHealth(ctx, bundle, address)
-	return err == nil && h.Running && h.Leader != 0 && !h.Learner
+// fails judges the API server. gone says that its node is not seen to be Ready: if that is silent, too, it has a worse fault, whose repair
+// this one must not hold up.
+func (s apiServerSeen) fails(othersAnswer, known, gone bool) bool {
+	switch {
+	case s.etcdSilent:
+		return known && !gone
+	case s.answers:
+		return fault.Is(s.written, fault.NotYet, fault.Unavailable, fault.Ambiguous)
+	}
+	return s.runs && !s.renews && (othersAnswer || known)
 }
 
 // isChanged reports whether an operation is known to work on a cluster, and does not only wait.

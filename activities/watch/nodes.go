@@ -54,8 +54,11 @@ type MonitorReport struct {
 	Number int32     `json:"number"`
 }
 
-func (in WatchNodesInput) watches(node string) bool {
-	return slices.ContainsFunc(in.Nodes, func(name string) bool { return in.Prefix+name == node || name == node })
+func (in WatchNodesInput) watches(node string) bool { return in.names(in.Nodes, node) }
+
+// names reports whether some of Nodes include the one with a whole name.
+func (in WatchNodesInput) names(some []string, node string) bool {
+	return slices.ContainsFunc(some, func(name string) bool { return in.Prefix+name == node || name == node })
 }
 
 // identity returns the whole name and the machine id of one of Nodes.

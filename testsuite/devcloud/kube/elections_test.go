@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
@@ -138,6 +139,21 @@ func (v voters) writes() {
 	if _, err := v.leases.Lease(ctx, check); !fault.Is(err, fault.NotFound) {
 		v.t.Errorf("the lease of an interrupted call is left: %v", err)
 	}
+
+	// The check of watches keeps one lease, however many workers run it at once, first to create it and then to renew it.
+	for range 2 {
+		var all sync.WaitGroup
+		for range 4 {
+			all.Go(func() {
+				if err := v.leases.WatchWrite(ctx); err != nil {
+					v.t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+	}
+	_, err = v.leases.Lease(ctx, live.LeaseName{Namespace: metav1.NamespaceSystem, Name: "ichor-watch-check"})
+	v.must(err)
 
 	// A webhook that is down refuses the write, and the API server still renews its own lease.
 	_, err = api.AdmissionregistrationV1().ValidatingWebhookConfigurations().Create(ctx, &admissionv1.ValidatingWebhookConfiguration{

@@ -44,6 +44,8 @@ func (n *nodes) EtcdHealth(ctx context.Context, bundle secrets.Value, address st
 type apis struct {
 	world.Kube
 	wrappers []func(activities.KubeAPI) activities.KubeAPI
+	// beyondReach is the address of a control plane whose API server only the endpoint reaches.
+	beyondReach string
 }
 
 func (a *apis) wrapped(api activities.KubeAPI, err error) (activities.KubeAPI, error) {
@@ -54,6 +56,9 @@ func (a *apis) wrapped(api activities.KubeAPI, err error) (activities.KubeAPI, e
 }
 
 func (a *apis) Open(ctx context.Context, rec cluster.Record, bundle secrets.Value, node string) (activities.KubeAPI, error) {
+	if node != "" && node == a.beyondReach {
+		return nil, fault.New(fault.Unavailable, "call the API server", "no route to host")
+	}
 	return a.wrapped(a.Kube.Open(ctx, rec, bundle, node))
 }
 

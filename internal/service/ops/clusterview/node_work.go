@@ -80,8 +80,12 @@ func queryNodeWork(ctx context.Context, t client.Client, s *ClusterStatus) {
 	}
 	broken := s.Lifecycle != nil && !s.Lifecycle.Running && s.Lifecycle.Status != runs.RunCompleted
 	for _, g := range s.Groups {
+		succeeded := map[string]bool{}
 		for _, m := range g.Members {
-			replaced := broken && (m.Leaving() || slices.ContainsFunc(g.Members, func(o api.GroupMember) bool { return o.Surge && o.For == m.ID }))
+			succeeded[m.For] = succeeded[m.For] || m.Surge
+		}
+		for _, m := range g.Members {
+			replaced := broken && (m.Leaving() || succeeded[m.ID])
 			if id := cluster.NodeWorkID(s.Cluster.Name, m.Name); replaced || m.Lease != nil && m.Lease.Holder == id {
 				ids = append(ids, id)
 			}
