@@ -61,8 +61,16 @@ func (k *KubeClients) API(ctx context.Context, ref cluster.Ref) (KubeAPI, cluste
 
 // Serves reports whether the API server at the address of a control plane is ready, which includes its storage. Without an address it asks the endpoint.
 func (k *KubeClients) Serves(ctx context.Context, rec cluster.Record, bundle secrets.Value, address string) bool {
+	return k.Readiness(ctx, rec, bundle, address) == nil
+}
+
+// Readiness is Serves with the cause. Errors: NotYet if the API server answers that it is not ready.
+func (k *KubeClients) Readiness(ctx context.Context, rec cluster.Record, bundle secrets.Value, address string) error {
 	api, err := k.cached(ctx, rec, bundle, address)
-	return err == nil && Ready(ctx, api) == nil
+	if err != nil {
+		return err
+	}
+	return Ready(ctx, api)
 }
 
 // cached returns the client for one control plane, or for the endpoint if node is empty.

@@ -20,6 +20,8 @@ import (
 const (
 	// apiServerRenewal is twice the interval at which an API server renews its own Lease (IdentityLeaseRenewIntervalPeriod).
 	apiServerRenewal = 20 * time.Second
+	// oneRenewal is that interval with its jitter and a poll, for reads that have little time.
+	oneRenewal = 12 * time.Second
 	// longestTrial limits how long a leader has to keep its Lease.
 	longestTrial = 5 * time.Minute
 	// leaderRenewal is three times the interval at which a leader renews its Lease (the default of --leader-elect-retry-period).
@@ -60,11 +62,7 @@ func writeLacks(ctx context.Context, own, endpoint KubeAPI, node string) string 
 	writing, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	refusal := own.CommitWrite(writing)
-	if refusal == nil {
-		return ""
-	}
-	read := func(ctx context.Context) (live.Lease, error) { return endpoint.APIServerLease(ctx, node) }
-	if _, renewed, err := awaitRenewal(ctx, read, apiServerRenewal); renewed && err == nil {
+	if refusal == nil || seesRenewal(ctx, endpoint, node, apiServerRenewal) {
 		return ""
 	}
 	return fmt.Sprintf("%s commits no write (%v)", upgradeplan.ComponentAPIServer, refusal)
@@ -225,20 +223,26 @@ func (k *KubeClients) WatchWrite(ctx context.Context, rec cluster.Record, bundle
 	writing, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	failure := api.WatchWrite(writing)
-	if failure != nil && !fault.Is(failure, fault.NotYet) && k.RenewsOwnLease(ctx, rec, bundle, node.Address, node) {
+	if failure != nil && !fault.Is(failure, fault.NotYet) && hasFreshLease(ctx, api, node.Name) {
 		return nil
 	}
 	return failure
 }
 
-// RenewsOwnLease reports whether the API server of a node is seen to do that, by the one at an address, or else through the endpoint.
-func (k *KubeClients) RenewsOwnLease(ctx context.Context, rec cluster.Record, bundle secrets.Value, address string, node cluster.NodeAddress) bool {
+func hasFreshLease(ctx context.Context, api KubeAPI, node string) bool {
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
-	api, err := k.cached(ctx, rec, bundle, address)
-	if err != nil {
-		return false
-	}
-	own, err := api.APIServerLease(ctx, node.Name)
+	own, err := api.APIServerLease(ctx, node)
 	return err == nil && time.Since(own.Renewed) < ownLeaseAge
+}
+
+// RenewsOwnLease reports whether the endpoint shows that the API server of a node does that. It waits only for a Lease that looks old, since
+// that node may have a slow clock.
+func RenewsOwnLease(ctx context.Context, endpoint KubeAPI, node string) bool {
+	return hasFreshLease(ctx, endpoint, node) || seesRenewal(ctx, endpoint, node, oneRenewal)
+}
+
+func seesRenewal(ctx context.Context, endpoint KubeAPI, node string, patience time.Duration) bool {
+	_, renewed, _ := awaitRenewal(ctx, func(ctx context.Context) (live.Lease, error) { return endpoint.APIServerLease(ctx, node) }, patience)
+	return renewed
 }

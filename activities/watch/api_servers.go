@@ -50,17 +50,20 @@ func (in WatchNodesInput) knowsDown(name string) bool {
 type apiServerSeen struct {
 	// runs says that its etcd works. Without that Talos runs none. etcdSilent says that this is not known.
 	runs, etcdSilent bool
-	// answers says that the worker reaches it, and written is the result of a write then. Otherwise renews says that its own Lease is fresh.
-	answers, renews bool
-	written         error
+	// answers says that it is ready, and written is the result of a write then. unready says that it answers that it is not.
+	answers, unready bool
+	written          error
 }
 
 func (w faultReader) askAPIServer(ctx context.Context, rec cluster.Record, bundle secrets.Value, n cluster.NodeAddress) (s apiServerSeen) {
 	asking, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	h, err := w.Kube.Machines.EtcdHealth(asking, bundle, n.Address)
-	s.etcdSilent, s.runs = err != nil, err == nil && h.Running && h.Leader != 0 && !h.Learner
-	if s.answers = s.runs && w.Kube.Serves(ctx, rec, bundle, n.Address); s.answers {
+	if s.etcdSilent, s.runs = err != nil, err == nil && h.Running && h.Leader != 0 && !h.Learner; !s.runs {
+		return s
+	}
+	err = w.Kube.Readiness(ctx, rec, bundle, n.Address)
+	if s.answers, s.unready = err == nil, fault.Is(err, fault.NotYet); s.answers {
 		s.written = w.Kube.WatchWrite(ctx, rec, bundle, n)
 	}
 	return s
@@ -74,14 +77,23 @@ func (w faultReader) notServing(ctx context.Context, in WatchNodesInput, rec clu
 	planes := slices.DeleteFunc(slices.Clone(rec.ControlPlanes), func(n cluster.NodeAddress) bool { return !in.watches(n.Name) })
 	seen := make([]apiServerSeen, len(planes))
 	_ = attempt.Each(planes, func(i int, n cluster.NodeAddress) error {
-		if seen[i] = w.askAPIServer(ctx, rec, bundle, n); seen[i].runs && !seen[i].answers && !silent {
-			seen[i].renews = w.Kube.RenewsOwnLease(ctx, rec, bundle, "", n)
-		}
+		seen[i] = w.askAPIServer(ctx, rec, bundle, n)
 		return nil // no answer is a result
 	})
 	reached := silent || slices.ContainsFunc(seen, func(s apiServerSeen) bool { return s.answers }) // the worker may reach the endpoint only
+	failing := make([]bool, len(planes))
+	_ = attempt.Each(planes, func(i int, n cluster.NodeAddress) error {
+		failing[i] = seen[i].fails(reached, in.knowsDown(n.Name), silent || in.names(in.Known.Down, n.Name), func() bool {
+			if silent {
+				return false
+			}
+			endpoint, _, err := w.Kube.API(ctx, in.Cluster)
+			return err == nil && activities.RenewsOwnLease(ctx, endpoint, n.Name)
+		})
+		return nil
+	})
 	for i, n := range planes {
-		fails := seen[i].fails(reached, in.knowsDown(n.Name), silent || in.names(in.Known.Down, n.Name))
+		fails := failing[i]
 		if fails && !silent && !in.atOnce && !in.knowsDown(n.Name) && (!rec.Spec.HasDatabase() || w.isChanged(ctx, rec.Ref.Name)) {
 			if !w.lasts(apiServerKey(in, n)) {
 				continue
@@ -102,15 +114,15 @@ func (w faultReader) notServing(ctx context.Context, in WatchNodesInput, rec clu
 }
 
 // fails judges the API server. gone says that its node is not seen to be Ready: if that is silent, too, it has a worse fault, whose repair
-// this one must not hold up.
-func (s apiServerSeen) fails(othersAnswer, known, gone bool) bool {
+// this one must not hold up. renews asks for its own Lease, which speaks for one that the worker cannot ask.
+func (s apiServerSeen) fails(othersAnswer, known, gone bool, renews func() bool) bool {
 	switch {
 	case s.etcdSilent:
-		return known && !gone
+		return known && !gone && !renews()
 	case s.answers:
 		return fault.Is(s.written, fault.NotYet, fault.Unavailable, fault.Ambiguous)
 	}
-	return s.runs && !s.renews && (othersAnswer || known)
+	return s.runs && (othersAnswer || known) && (s.unready || !renews())
 }
 
 // isChanged reports whether an operation is known to work on a cluster, and does not only wait.

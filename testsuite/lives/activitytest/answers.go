@@ -44,8 +44,8 @@ func (n *nodes) EtcdHealth(ctx context.Context, bundle secrets.Value, address st
 type apis struct {
 	world.Kube
 	wrappers []func(activities.KubeAPI) activities.KubeAPI
-	// beyondReach is the address of a control plane whose API server only the endpoint reaches.
-	beyondReach string
+	// beyondReach is the address of a control plane whose API server only the endpoint reaches, and unready of one whose /readyz fails.
+	beyondReach, unready string
 }
 
 func (a *apis) wrapped(api activities.KubeAPI, err error) (activities.KubeAPI, error) {
@@ -59,7 +59,17 @@ func (a *apis) Open(ctx context.Context, rec cluster.Record, bundle secrets.Valu
 	if node != "" && node == a.beyondReach {
 		return nil, fault.New(fault.Unavailable, "call the API server", "no route to host")
 	}
-	return a.wrapped(a.Kube.Open(ctx, rec, bundle, node))
+	api, err := a.Kube.Open(ctx, rec, bundle, node)
+	if node != "" && node == a.unready {
+		api = unreadyAPI{api}
+	}
+	return a.wrapped(api, err)
+}
+
+type unreadyAPI struct{ activities.KubeAPI }
+
+func (unreadyAPI) Ready(context.Context) error {
+	return fault.New(fault.NotYet, "check the Kubernetes API", "not ready: informer-sync")
 }
 
 func (a *apis) OpenKubeconfig(ctx context.Context, kubeconfig secrets.Value) (activities.KubeAPI, error) {
