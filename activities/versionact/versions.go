@@ -85,7 +85,7 @@ type ResolveUpgradeResult struct {
 	Upgrading bool `json:"upgrading,omitempty"`
 	// Untouched are the groups for whose nodes neither Spec nor an unfinished change has other settings.
 	Untouched []string `json:"untouched,omitempty"`
-	// Addons names those of Spec, which the change must leave no worse than they are. It applies DueAddons after the turns of nodes.
+	// Addons names those of Spec, which the change must leave no worse than they are. It installs or edits DueAddons after the turns of nodes.
 	Addons    []string `json:"addons,omitempty"`
 	DueAddons []string `json:"dueAddons,omitempty"`
 	// Merged says that the strategy of the input is complete after all. Only histories of 0.8.0 have it.
@@ -152,7 +152,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		Upgrading: activities.IsUpgrading(rec),
 		Account:   account, Capabilities: p.Capabilities(), Timing: v.Timing, Fix: activities.FixKindOf(rec, spec), Trials: patches.trials,
 		InPlace: inPlace, Room: room, Untouched: activities.UntouchedGroups(rec, spec),
-		DueAddons: append(plan.ChangedAddons(rec.Spec, spec), plan.PendingAddons(rec)...),
+		DueAddons: plan.DueAddons(rec, spec),
 	}
 	for _, a := range spec.Addons {
 		out.Addons = append(out.Addons, a.Name)

@@ -197,6 +197,8 @@ type UpgradeStatus struct {
 	Paused          bool           `json:"paused,omitempty"`
 	PendingApproval string         `json:"asks,omitempty"` // the step that waits for an approval
 	Warnings        []plan.Refusal `json:"warnings,omitempty"`
+	// Soaked is the canary after whose soak the cluster is worse, while that blocks the upgrade.
+	Soaked string `json:"soaked,omitempty"`
 	// Manifests and Bootstrap as in UpgradeResult.
 	Manifests *wire.DiffUpgradeManifestsResult `json:"manifests,omitempty"`
 	Bootstrap wire.SyncBootstrapResult         `json:"bootstrap,omitzero"`

@@ -342,7 +342,7 @@ func (c *Control) Status() api.UpgradeStatus {
 	s := api.UpgradeStatus{
 		Cluster: c.Book.Ref(), Phase: string(c.Book.Progress.Phase), Plan: c.PlanProgress.Plan, Waits: c.waitReason, Until: c.waitUntil,
 		Blocked: c.snapshot().Blocked, Paused: c.State.Paused, PendingApproval: c.approvalFor.text, State: *c.State,
-		TakesReplacement: c.takesReplacement(), Replacements: c.replacements,
+		TakesReplacement: c.takesReplacement(), Replacements: c.replacements, Soaked: c.PlanProgress.soak.Canary,
 	}
 	if c.State.Begun {
 		s.Stage, s.Work = c.PlanProgress.stage+1, c.PlanProgress.work

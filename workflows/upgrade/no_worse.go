@@ -78,7 +78,7 @@ func awaitNodes(ctx workflow.Context, c *Control, in watch.VerifyNodesInput) err
 	for {
 		since := workflow.Now(ctx)
 		if in.Soak != nil && slices.Contains(c.State.Approved, soakKey(c.Holds.soak)) {
-			return nil
+			in.Soak = nil // the nodes still count
 		}
 		in.Baselines, in.Accepted = c.State.Baselines, slices.Concat(c.State.Skipped, c.PlanProgress.accepted)
 		out, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Waiting("conditions of the changed nodes", c.Book.Timing().Joined/3),

@@ -52,14 +52,9 @@ func (o Observations) OfControlPlanes() Conditions {
 	return append(out, g.leaders()...)
 }
 
-// ofSoak adds the addons to OfControlPlanes.
-func (o Observations) ofSoak() Conditions {
-	return append(o.OfControlPlanes(), Group{Observations: o}.found(AddonHealthy)...)
-}
-
-// SoakFaults names what is wrong with the control planes and the addons before the turn of a canary.
+// SoakFaults names what is wrong with the control planes before the turn of a canary. Addons have their baselines.
 func (o Observations) SoakFaults() (out []string) {
-	for _, c := range o.ofSoak() {
+	for _, c := range o.OfControlPlanes() {
 		if c.Status == False {
 			out = append(out, c.thing())
 		}
@@ -67,9 +62,10 @@ func (o Observations) SoakFaults() (out []string) {
 	return out
 }
 
-// WorseAfterSoak returns their conditions that are not True, and that an earlier result of SoakFaults lacks.
+// WorseAfterSoak returns the conditions of control planes and addons that are not True, and that an earlier result of SoakFaults lacks.
 func (o Observations) WorseAfterSoak(before []string) Conditions {
-	return slices.DeleteFunc(o.ofSoak(), func(c Condition) bool { return slices.Contains(before, c.thing()) })
+	all := append(o.OfControlPlanes(), Group{Observations: o}.found(AddonHealthy)...)
+	return slices.DeleteFunc(all, func(c Condition) bool { return slices.Contains(before, c.thing()) })
 }
 
 // Same reports whether two reads have found the same. It ignores the texts of errors, which may differ each time.

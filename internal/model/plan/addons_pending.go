@@ -1,7 +1,9 @@
 package plan
 
 import (
+	"maps"
 	"reflect"
+	"slices"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
@@ -41,6 +43,21 @@ func ChangedAddons(was, now cluster.Spec) []string {
 		o, _ := was.Addon(a.Name)
 		if !reflect.DeepEqual(o.Rendered, a.Rendered) || !reflect.DeepEqual(o.NamespaceLabels, a.NamespaceLabels) {
 			out = append(out, a.Name)
+		}
+	}
+	return out
+}
+
+// DueAddons returns the addons of a spec whose state before the change's end says nothing about it: those that are still to be installed, and
+// those that it edits. Another minor version of Kubernetes changes each addon, and edits none.
+func DueAddons(rec cluster.Record, spec cluster.Spec) (out []string) {
+	sameBody := func(a, b cluster.Source) bool { return a.SHA256 == b.SHA256 }
+	for _, name := range SortedSet(append(ChangedAddons(rec.Spec, spec), PendingAddons(rec)...)) {
+		was, had := rec.Spec.Addon(name)
+		a, _ := spec.Addon(name)
+		if !had || rec.Installing(was) || was.Chart.SHA256 != a.Chart.SHA256 || was.SkipCRDs != a.SkipCRDs || was.Rendered.Patches != a.Rendered.Patches ||
+			!slices.EqualFunc(was.Values, a.Values, sameBody) || !maps.Equal(was.NamespaceLabels, a.NamespaceLabels) {
+			out = append(out, name)
 		}
 	}
 	return out

@@ -145,11 +145,11 @@ func blockedNode(s api.UpgradeStatus) api.NodeRoll {
 	return s.Nodes[i]
 }
 
-// withWorseNode counts the only node that is worse after its turn as the last failed one. Without any, that is the canary.
+// withWorseNode counts the only node that is worse after its turn as the last failed one. Without any, that is the canary whose soak has failed.
 func withWorseNode(s api.UpgradeStatus, rec cluster.Record) api.UpgradeStatus {
 	worse := rec.NodeBaselines
-	if len(worse) == 0 && rec.Soak.Active() {
-		worse = []cluster.NodeBaseline{{Node: cluster.NodeAddress{Name: rec.Soak.Canary}}}
+	if len(worse) == 0 && s.Soaked != "" {
+		worse = []cluster.NodeBaseline{{Node: cluster.NodeAddress{Name: s.Soaked}}}
 	}
 	if len(worse) == 1 && worse[0].Replaced.IsZero() {
 		s.Nodes = append(slices.Clip(s.Nodes), api.NodeRoll{RolloutNode: upgradeplan.RolloutNode{Name: worse[0].Node.Name, State: upgradeplan.RolloutFailed}})
