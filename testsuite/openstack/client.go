@@ -113,12 +113,20 @@ func (c *Client) send(ctx context.Context, token, method, path string, in, out a
 	return answer.Header, json.Unmarshal(rebase(body, ""), out)
 }
 
-// List returns the items under key on all pages of a list.
+// List returns the items under key on all pages of a list. OpenStack refuses a page if the last item of the page before has been deleted.
+// The list then begins again, and fails only if it leads to the same page once more.
 func List[T any](ctx context.Context, c *Client, path, key string) ([]T, error) {
 	var all []T
+	refused := map[string]bool{}
 	for next := path; next != ""; {
 		var page map[string]json.RawMessage
-		if err := c.Do(ctx, http.MethodGet, next, nil, &page); err != nil {
+		err := c.Do(ctx, http.MethodGet, next, nil, &page)
+		if next != path && !refused[next] && hasStatus(err, http.StatusNotFound, http.StatusBadRequest) {
+			refused[next] = true
+			all, next = nil, path
+			continue
+		}
+		if err != nil {
 			return nil, err
 		}
 		var items []T
