@@ -53,6 +53,12 @@ def hosts(count):
         subprocess.run(["nova-manage", "cell_v2", "discover_hosts"], check=True, stderr=subprocess.DEVNULL)
 
 
+def backends():
+    # Cinder's scheduler can miss the first report of a backend, and fails each volume until the next one.
+    while not json.load(send(admin, SERVICES["volumev3"] % {"project_id": about["project"]["id"]} + "/scheduler-stats/get_pools"))["pools"]:
+        time.sleep(1)
+
+
 def offers():
     sizes = {"small": (2, 4, 20), "medium": (4, 8, 100), "large": (8, 16, 200), "diskless": (2, 4, 0), "diskless-large": (4, 8, 0),
              "huge": (2000, 4, 20), "sold-out": (4, 8, 100)}

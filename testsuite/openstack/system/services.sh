@@ -81,5 +81,6 @@ done
 for port in 9292 9696 8774 9876 8776; do listens $port; done
 step seed python3 system/seed.py hosts "$HOSTS"
 step seed python3 system/seed.py offers
+step seed python3 system/seed.py backends
 : >ready
 sleep infinity
