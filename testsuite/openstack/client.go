@@ -113,7 +113,7 @@ func (c *Client) send(ctx context.Context, token, method, path string, in, out a
 	return answer.Header, json.Unmarshal(rebase(body, ""), out)
 }
 
-// List returns the items under key on all pages of a list. OpenStack refuses a page if the last item of the page before has been deleted.
+// List returns the items under key on all pages of a list. A service may refuse a page if the last item of the page before has been deleted.
 // The list then begins again, and fails only if it leads to the same page once more.
 func List[T any](ctx context.Context, c *Client, path, key string) ([]T, error) {
 	var all []T

@@ -31,7 +31,7 @@ const (
 	CloudName = "openstack"
 )
 
-// startLimit only ends a hang: a start takes less than two minutes on two idle cores.
+// startLimit only ends a hang: a start takes two to four minutes on two idle cores.
 const startLimit = 15 * time.Minute
 
 //go:embed system
