@@ -96,6 +96,7 @@ var table = []layer{
 		never: systems,
 	},
 	{path: "internal/model/cluster/live internal/model/cluster/validate", may: belowChecks, only: std, not: phrase, never: systems},
+	{path: "internal/model/cluster/patchref", only: join(std, []string{"go.yaml.in/yaml/v4"}), never: systems},
 	{
 		path: "internal/model/cluster/decode", may: join(belowChecks, []string{"internal/model/cluster/validate"}),
 		only: join(std, []string{"sigs.k8s.io/yaml", "go.yaml.in/yaml/"}), not: phrase, never: systems,
@@ -282,7 +283,7 @@ var table = []layer{
 	{path: "deploy/image"},
 	// The commands that go install builds start the package with their code.
 	{path: "cmd/...", may: []string{"grpcprovider", "starter", "worker"}, only: []string{}, not: words},
-	{path: "worker", may: []string{"activities/...", "workflows/...", "worker/adapter", "worker/controller", "internal/..."}},
+	{path: "worker", may: []string{"activities/...", "workflows/...", "worker/...", "grpcprovider/server", "grpcprovider/snapshot", "internal/..."}},
 	// The author of a request is its Caller, and flags and the terminal belong to starter.
 	{
 		path: "internal/service/ops/...",
