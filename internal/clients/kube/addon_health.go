@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -108,6 +110,9 @@ func unhealthy(live *unstructured.Unstructured, away int32) (why string, pods *m
 				return statefulSetLacks(s), s.Spec.Selector
 			}
 		}
+	}
+	if l := new(coordinationv1.Lease); live.GetKind() == "Lease" && live.GetName() == Tunnel && into(l) {
+		return tunnelLacks(l, time.Now()), nil
 	}
 	if addresses, _, _ := unstructured.NestedSlice(live.Object, "status", "loadBalancer", "ingress"); needsBalancer(live) && len(addresses) == 0 {
 		return "it has no load balancer yet, which a controller of the cloud creates", nil
