@@ -41,11 +41,6 @@ import (
 // stopTimeout lets calls that are under way finish; they take 4 s at most.
 const stopTimeout = 5 * time.Second
 
-// allGroupsTimeout is how long a start waits for groups that cannot be read, before it serves the
-// others. It is longer than a workflow task of a killed worker and a restart of Temporal, and far
-// shorter than the 15 minutes after which the autoscaler forgets its requests to a missing group.
-const allGroupsTimeout = 2 * time.Minute
-
 // Main is the command.
 func Main() {
 	// The autoscaler waits for each answer before its next call. With more processors, every call wakes several threads,
@@ -116,7 +111,7 @@ func run(ctx context.Context, args []string) (err error) {
 			prices = &server.Prices{Flavors: groups.Prices}
 		}
 	}
-	cfg.AllGroupsUntil = time.Now().Add(allGroupsTimeout)
+	cfg.AllGroupsUntil = time.Now().Add(snapshot.AllGroupsTimeout)
 	source, err := open(ctx, cfg, groups, tel.Logger())
 	if err != nil {
 		return err

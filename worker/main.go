@@ -96,6 +96,7 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 	defer behind.start(ctx, seen.Logger())()
 	defer keepBindings(ctx, st, sys.Kube, seen.Logger())()
+	defer newAutoscalers(st, temporal, opts, seen).start(ctx)()
 	starting.note("")
 	seen.Logger().Info("working", "version", build.Version(), "taskQueue", c.TaskQueue)
 	<-ctx.Done()

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/health"
+	"github.com/ichor-project/ichor/internal/model/preset"
 )
 
 // addonTurns is over how many turns of etcd the addons are spread. Each needs its Helm releases, and a request for each workload.
@@ -63,7 +64,8 @@ func (w faultReader) seeAddons(ctx context.Context, in WatchNodesInput, rec clus
 	var due []cluster.Addon
 	for i, a := range rec.Spec.Addons {
 		_, suspect := w.suspects.Load(key(a.Name))
-		if suspect || reported.Addon(a.Name).Status != health.True || in.isEtcdsTurn(ctx) && i%addonTurns == in.turn(w.Timing, addonTurns) {
+		isTurn := i%addonTurns == in.turn(w.Timing, addonTurns) || a.Rendered.Preset == preset.Autoscaler // pods wait for that one
+		if suspect || reported.Addon(a.Name).Status != health.True || in.isEtcdsTurn(ctx) && isTurn {
 			due = append(due, a)
 		}
 	}

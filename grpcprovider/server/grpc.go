@@ -45,14 +45,16 @@ const (
 // NewGRPC returns a gRPC server with limits, logs and metrics. The caller registers the services. creds
 // is nil for plaintext.
 func NewGRPC(creds credentials.TransportCredentials, log *slog.Logger, m *Metrics) *grpc.Server {
+	alive := keepalive.ServerParameters{Time: keepaliveTime, Timeout: keepaliveTimeout}
+	if creds != nil {
+		alive.MaxConnectionAge, alive.MaxConnectionAgeGrace = maxConnectionAge, connectionGrace
+	}
 	opts := []grpc.ServerOption{
 		grpc.ForceServerCodecV2(NewCodec()),
 		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(maxHeaders),
 		grpc.StaticConnWindowSize(window), grpc.StaticStreamWindowSize(window), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ConnectionTimeout(handshakeTimeout),
-		grpc.KeepaliveParams(keepalive.ServerParameters{
-			MaxConnectionAge: maxConnectionAge, MaxConnectionAgeGrace: connectionGrace, Time: keepaliveTime, Timeout: keepaliveTimeout,
-		}),
+		grpc.KeepaliveParams(alive),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
 		grpc.ChainUnaryInterceptor(observe(log, m), survive(log)),
 	}

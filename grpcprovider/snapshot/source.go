@@ -25,6 +25,11 @@ import (
 // it.
 type CloudList func(ctx context.Context, account cluster.Cloud, clusters []cluster.Ref) ([]cloud.Machine, error)
 
+// AllGroupsTimeout is how long a start waits for groups that cannot be read, before it serves the
+// others. It is longer than a workflow task of a killed worker and a restart of Temporal, and far
+// shorter than the 15 minutes after which the autoscaler forgets its requests to a missing group.
+const AllGroupsTimeout = 2 * time.Minute
+
 // Config has the settings of a Source. Zero durations mean the defaults.
 type Config struct {
 	Temporal client.Client

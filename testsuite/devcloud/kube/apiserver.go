@@ -148,6 +148,7 @@ func (a *apiServer) command() (proc.Spec, error) {
 		"--client-ca-file=" + a.file("ca.crt"),
 		"--kubelet-client-certificate=" + a.file("kubelet-client.crt"),
 		"--kubelet-client-key=" + a.file("kubelet-client.key"),
+		"--kubelet-preferred-address-types=ExternalIP", // the others are not on loopback
 		"--requestheader-client-ca-file=" + a.file("aggregator-ca.crt"),
 		"--requestheader-allowed-names=front-proxy-client",
 		"--requestheader-extra-headers-prefix=X-Remote-Extra-",
