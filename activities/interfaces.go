@@ -124,6 +124,8 @@ type Factory interface {
 
 // MachineConfigs renders Talos machine configs.
 type MachineConfigs interface {
+	// Resolver reads the secrets to which patches refer.
+	secrets.Resolver
 	// NewBundle creates a PKI bundle for a config version contract.
 	NewBundle(contract string) (secrets.Value, error)
 	// Base renders the settings that all machine configs of a role have in common.
@@ -152,6 +154,8 @@ type MachineConfigs interface {
 	NeedsReboot(from, to secrets.Value, talos string) (bool, error)
 	// KeepsAPI reports whether a control plane is known to do so without a restart of the API server, etcd or the node.
 	KeepsAPI(from, to secrets.Value, talos string) (bool, error)
+	// ExtensionSettingsDiffer reports whether two configs differ in settings that have to match the image of their node.
+	ExtensionSettingsDiffer(a, b secrets.Value) (bool, error)
 	// Fit returns the config that a machine can take in place of the one that it runs, and the paths of the wanted one that only a
 	// new machine gets. encrypted is the result of Machines.Encryption, or nil.
 	Fit(running, wanted secrets.Value, encrypted map[string]bool) (config secrets.Value, lacks []string, err error)
@@ -194,6 +198,8 @@ type UserDataRequest struct {
 	Machine string
 	// Bodies are the patches for all nodes, the role, the group and the machine, in this order.
 	Bodies []cluster.Patch
+	// Secrets has the values of their references. With nil, the config has placeholders, and is not for a node.
+	Secrets map[string]secrets.Value
 	// First renders only the first document, for clouds that accept no more.
 	First bool
 	// Gzip compresses the config, for clouds that accept that.

@@ -73,7 +73,7 @@ func (r *Renderer) declaredVolumes(ctx context.Context, n CheckedNode) ([]string
 	if n.Group == cluster.ControlPlaneGroup {
 		role = cluster.RoleControlPlane
 	}
-	config, _, err := r.Config(ctx, role, n.Group, n.Name, cluster.Components{})
+	config, err := r.Outline(ctx, role, n.Group, n.Name)
 	if fault.Is(err, fault.Unsafe) {
 		return nil, nil
 	} else if err != nil {

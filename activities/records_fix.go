@@ -3,6 +3,7 @@ package activities
 import (
 	"encoding/json"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -19,8 +20,7 @@ const mostHealthySettings = 10
 func nodeSettings(s cluster.Spec) map[string]string {
 	configs := ConfigOnly(s, s)
 	digest := func(group string, own ...any) string {
-		shared, talos := configs.Talos, s.TalosOf(group)
-		shared.Schematic, shared.Extensions = talos.Schematic, talos.Extensions
+		shared := configs.Talos.WithImageOf(s.TalosOf(group))
 		if s.Cloud.HasPool() { // it has the patches of single machines
 			own = append(own, s.Cloud.Pool.SHA256)
 		}
@@ -29,7 +29,11 @@ func nodeSettings(s cluster.Spec) map[string]string {
 	}
 	cp := configs.ControlPlane
 	cp.Flavor, cp.DiskGiB = s.ControlPlane.Flavor, s.ControlPlane.DiskGiB
-	out := map[string]string{cluster.ControlPlaneGroup: digest(cluster.ControlPlaneGroup, cp)}
+	planes := []any{cp}
+	if oidc, name := s.Kubernetes.OIDC, s.Endpoint.DNSName; oidc != (cluster.OIDC{}) || name != "" { // records have the digests without them
+		planes = append(planes, oidc, name)
+	}
+	out := map[string]string{cluster.ControlPlaneGroup: digest(cluster.ControlPlaneGroup, planes...)}
 	for _, config := range configs.NodeGroups {
 		g, _ := plan.GroupNamed(s, config.Name)
 		out[g.Name] = digest(g.Name, config, plan.MachineSettings(g))
@@ -132,7 +136,9 @@ func ConfigOnly(s, other cluster.Spec) cluster.Spec {
 	}
 	out := cluster.Spec{
 		Talos:        cluster.Talos{Patches: documents(s.Talos.Patches)},
-		Network:      cluster.Network{AdminCIDRs: s.Network.AdminCIDRs, PodMetadata: s.Network.PodMetadata},
+		Kubernetes:   cluster.Kubernetes{OIDC: s.Kubernetes.OIDC},
+		Endpoint:     cluster.Endpoint{DNSName: s.Endpoint.DNSName},
+		Network:      cluster.Network{AdminCIDRs: s.Network.AdminCIDRs, PodMetadata: s.Network.PodMetadata, Ports: s.Network.Ports},
 		ControlPlane: cluster.ControlPlane{Labels: s.ControlPlane.Labels, Patches: documents(s.ControlPlane.Patches)},
 	}
 	if s.IAM.IsSet() { // with any value, API servers accept the cluster's issuer
@@ -142,7 +148,9 @@ func ConfigOnly(s, other cluster.Spec) cluster.Spec {
 		if !slices.ContainsFunc(other.NodeGroups, func(o cluster.NodeGroup) bool { return o.Name == g.Name }) {
 			continue
 		}
-		out.NodeGroups = append(out.NodeGroups, cluster.NodeGroup{Name: g.Name, Labels: g.Labels, Taints: g.Taints, Patches: documents(g.Patches)})
+		out.NodeGroups = append(out.NodeGroups, cluster.NodeGroup{
+			Name: g.Name, Labels: g.Labels, Taints: g.Taints, Ports: g.Ports, Patches: documents(g.Patches),
+		})
 	}
 	slices.SortFunc(out.NodeGroups, func(a, b cluster.NodeGroup) int { return compareText(a.Name, b.Name) })
 	return out
@@ -150,18 +158,16 @@ func ConfigOnly(s, other cluster.Spec) cluster.Spec {
 
 func compareText(a, b string) int { return strings.Compare(a, b) }
 
-// SameTalos reports whether two specs name the same Talos image.
-func SameTalos(a, b cluster.Talos) bool {
-	return a.Version == b.Version && a.Schematic == b.Schematic && slices.Equal(a.Extensions, b.Extensions)
-}
+// SameConfig reports whether the configs of two specs differ only in versions.
+func SameConfig(a, b cluster.Spec) bool { return reflect.DeepEqual(ConfigOnly(a, b), ConfigOnly(b, a)) }
 
 // SameImages reports whether two specs have the same images for the cluster and for the groups that
 // both have.
 func SameImages(a, b cluster.Spec) bool {
-	return SameTalos(a.Talos, b.Talos) && a.ControlPlane.Flavor == b.ControlPlane.Flavor &&
+	return a.Talos.SameImage(b.Talos) && a.ControlPlane.Flavor == b.ControlPlane.Flavor &&
 		!slices.ContainsFunc(a.NodeGroups, func(x cluster.NodeGroup) bool {
 			return slices.ContainsFunc(b.NodeGroups, func(y cluster.NodeGroup) bool {
-				return x.Name == y.Name && (x.Flavor != y.Flavor || x.Image != y.Image || !SameTalos(a.TalosOf(x.Name), b.TalosOf(y.Name)))
+				return x.Name == y.Name && (x.Flavor != y.Flavor || x.Image != y.Image || !a.TalosOf(x.Name).SameImage(b.TalosOf(y.Name)))
 			})
 		})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -129,6 +130,12 @@ func workBetween(was, spec cluster.Spec, renewed []string) []cluster.Work {
 		if !samePatches(was, spec, group) || !SamePool(was, spec) {
 			out = append(out, cluster.Work{Kind: cluster.WorkPatches, Group: group})
 		}
+	}
+	if !slices.Equal(cloud.PortParams(was.AllPorts()), cloud.PortParams(spec.AllPorts())) {
+		out = append(out, cluster.Work{Kind: cluster.WorkPorts})
+	}
+	if was.Endpoint.DNSName != spec.Endpoint.DNSName {
+		out = append(out, cluster.Work{Kind: cluster.WorkDNSName})
 	}
 	return append(out, cluster.Work{Kind: cluster.WorkGroups})
 }

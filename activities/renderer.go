@@ -33,7 +33,7 @@ type Renderer struct {
 
 	mu    sync.Mutex
 	Bases map[cluster.Role]secrets.Value
-	have  map[string]secrets.Value // files by key
+	have  map[string]secrets.Value // files by key, and the secrets of patches by reference
 	pool  *cluster.Pool
 	// followed has by name the changes that Follow has found for the records of nodes.
 	followed sync.Map
@@ -74,10 +74,16 @@ func (r *Renderer) Config(ctx context.Context, role cluster.Role, group, name st
 
 // Render adds the cluster's data to a request, and renders it.
 func (r *Renderer) Render(ctx context.Context, req UserDataRequest) (secrets.Value, string, error) {
-	return r.renderFor(ctx, r.Rec, req)
+	return r.renderFor(ctx, r.Rec, req, true)
 }
 
-func (r *Renderer) renderFor(ctx context.Context, rec cluster.Record, req UserDataRequest) (secrets.Value, string, error) {
+// Outline is Config with placeholders for the secrets of patches, for reading its settings also while one of those is missing.
+func (r *Renderer) Outline(ctx context.Context, role cluster.Role, group, name string) (secrets.Value, error) {
+	config, _, err := r.renderFor(ctx, r.Rec, UserDataRequest{Role: role, Group: group, Machine: name}, false)
+	return config, err
+}
+
+func (r *Renderer) renderFor(ctx context.Context, rec cluster.Record, req UserDataRequest, forNode bool) (secrets.Value, string, error) {
 	if err := GroupOf(r.Rec, req.Role, req.Group); err != nil {
 		return secrets.Value{}, "", err
 	}
@@ -89,6 +95,11 @@ func (r *Renderer) renderFor(ctx context.Context, rec cluster.Record, req UserDa
 	}
 	if req.Bodies, err = r.PatchesOfNode(ctx, req.Role, req.Group, req.Machine); err != nil {
 		return secrets.Value{}, "", err
+	}
+	if forNode {
+		if req.Secrets, err = r.secretsOf(ctx, req.Bodies); err != nil {
+			return secrets.Value{}, "", err
+		}
 	}
 	return r.Configs.UserData(req)
 }

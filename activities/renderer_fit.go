@@ -82,6 +82,15 @@ func (r *Renderer) NeedsReboot(f ApplicableConfig) bool {
 	return err == nil && needs
 }
 
+// ExtensionSettingsDiffer reports whether a node is known to lack settings of a config that have to match its image.
+func (r *Renderer) ExtensionSettingsDiffer(f ApplicableConfig) bool {
+	if f.Running.Empty() {
+		return false
+	}
+	differ, err := r.Configs.ExtensionSettingsDiffer(f.Running, f.Config)
+	return err == nil && differ
+}
+
 // KeepsAPI reports whether a control plane is known to serve the Kubernetes API while it gets a config.
 func (r *Renderer) KeepsAPI(f ApplicableConfig, talos string) bool {
 	if f.Running.Empty() {

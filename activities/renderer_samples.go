@@ -37,7 +37,7 @@ func (r *Renderer) Kinds(ctx context.Context) ([]cluster.NodeKind, error) {
 func (r *Renderer) Sample(ctx context.Context, k cluster.NodeKind) (secrets.Value, error) {
 	name := cmp.Or(k.Machine.Name, cluster.MachineName(r.Rec.Ref.Name, k.Group, "check"))
 	sample := UserDataRequest{Role: k.Role, Group: k.Group, Machine: name}
-	config, _, err := r.renderFor(ctx, r.withoutNodes(), sample)
+	config, _, err := r.renderFor(ctx, r.withoutNodes(), sample, false)
 	return config, err
 }
 

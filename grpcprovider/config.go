@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/settings"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/process/codec"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -52,7 +53,7 @@ type config struct {
 // the port that the contract's own examples use.
 func defaultConfig() config {
 	return config{
-		Listen: ":8086", GPULabel: "ichor.dev/gpu", Refresh: 30 * time.Second, TaskQueue: api.TaskQueue, CodecClear: codec.Accept,
+		Listen: ":8086", GPULabel: cluster.GPULabel, Refresh: 30 * time.Second, TaskQueue: api.TaskQueue, CodecClear: codec.Accept,
 		RequestRate:   2,
 		MetricsListen: "127.0.0.1:9091", LogFormat: "text", LogLevel: "info",
 	}

@@ -3,6 +3,7 @@ package starter
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -52,5 +53,32 @@ func (s *temporalServer) sendsAddons(t *testing.T) {
 	var in api.UpgradeInput
 	if err := v.Get(&in); err != nil || in.Problem != "" || in.Spec != nil || len(in.Addons) != 1 || in.Addons[0].Rendered.Archive.Ref == "" {
 		t.Errorf("%v, %+v", err, in)
+	}
+}
+
+func TestAutoscalerFollowsKubernetes(t *testing.T) {
+	const line = "  addons: [{preset: cluster-autoscaler, values: [{inline: 'extraArgs: {startup-taint: own, v: null, max-nodes-total: 1000000}'}]}]\n"
+	for minor, talos := range map[string]string{"v1.31": "v1.13.5", "v1.36": "v1.13.5", "v1.37": "v1.14.1"} {
+		file := specNamed(t, "scaled")
+		edit(t, file, "v1.13.5", talos, "v1.36.3", minor+".0", "  manifests:", line+"  manifests:")
+		out, _ := ichor(t, report.ExitOK, "addons", "render", "-f", file)
+		for text, want := range map[string]bool{
+			"cluster-autoscaler:" + minor + ".": true, "--startup-taint=own": true, "--startup-taint=node.cilium.io": true, "--max-nodes-total=1000000": true,
+			"--v=": false, "--enable-csi-node-aware-scheduling=false": minor == "v1.37",
+		} {
+			if strings.Contains(out, text) != want {
+				t.Errorf("%s has %s: %t", minor, text, !want)
+			}
+		}
+	}
+	for addons, want := range map[string]string{
+		"{preset: cluster-autoscaler}, {preset: cluster-autoscaler, name: b}": "is listed twice",
+		"{name: a, namespace: a, chart: {file: 'ichor:cluster-autoscaler'}}":  "works only with its preset",
+	} {
+		file := specNamed(t, "scaled")
+		edit(t, file, "  manifests:", "  addons: ["+addons+"]\n  manifests:")
+		if _, errOut := ichor(t, report.ExitInvalid, "validate", "-f", file); !strings.Contains(errOut, want) {
+			t.Errorf("%s: %s", addons, errOut)
+		}
 	}
 }

@@ -78,7 +78,7 @@ func TestApplyAsksForConsent(t *testing.T) {
 		c := s.ichor(t, "apply", "-f", file)
 		c.says(t, "stage 1: doing")
 		s.signal(t, "demo", string(fault.Unsafe))
-		c.wants(t, report.ExitConflict, "it went wrong (Unsafe)")
+		c.wants(t, report.ExitConflict, "it went wrong")
 	})
 
 	t.Run("fields that only a creation uses need no consent", func(t *testing.T) {

@@ -41,6 +41,9 @@ func TestPatchesOfTheGuide(t *testing.T) {
 					t.Fatal(err)
 				}
 				edit(t, file, "version: v1.13.5", "version: "+versions[0]+"\n    patches:\n      - file: "+block[1], "v1.36.3", versions[1])
+				if block[1] == "patches/disk.yaml" { // no machine there has a second disk
+					edit(t, file, "cloudscale", "openstack")
+				}
 				ichor(t, report.ExitOK, "validate", "-f", file)
 			})
 		}

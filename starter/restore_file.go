@@ -53,7 +53,7 @@ func (f *repairFile) planePatches() *cluster.PlanePatches {
 		return nil
 	}
 	spec := f.loaded.WithDigests().Spec
-	return &cluster.PlanePatches{Talos: spec.Talos.Patches, ControlPlane: spec.ControlPlane.Patches}
+	return &cluster.PlanePatches{Talos: spec.Talos.Patches, ControlPlane: spec.ControlPlane.Patches, References: spec.Talos.References}
 }
 
 // store stores the pool of the loaded file and, if they are wanted, its patches. It returns the reference of the pool; zero without one.

@@ -105,7 +105,7 @@ func TestScaling(t *testing.T) {
 
 func (s *temporalServer) refusesToScale(t *testing.T) {
 	t.Helper()
-	s.ichor(t, "scale", "demo/worker", "--to", "9").wants(t, report.ExitInvalid, "demo/worker: target 9 is above max 5 (Invalid)")
+	s.ichor(t, "scale", "demo/worker", "--to", "9").wants(t, report.ExitInvalid, "demo/worker: target 9 is above max 5")
 	s.ichor(t, "scale", "demo/worker", "--to", "9", "-o", "json").wants(t, report.ExitInvalid, `"kind":"Invalid"`)
 	s.ichor(t, "scale", "demo/worker", "--delete", "unheard-of").wants(t, report.ExitInvalid, "no member unheard-of")
 	s.ichor(t, "scale", "demo/worker", "--by", "4").wants(t, report.ExitConflict, "increase-size: the target is 4 (Conflict)")

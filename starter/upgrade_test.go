@@ -49,9 +49,9 @@ func TestUpgrading(t *testing.T) {
 
 	t.Run("a plan that is refused has its own exit code and everything that is known", func(t *testing.T) {
 		s.ichor(t, "upgrade", "refused", "--dry-run").wants(t, report.ExitConflict,
-			"2      Kubernetes v1.36.3", "Problems:", "refused-a-aaaa1: nothing is known of it", "1 problem; nothing was changed (Unsafe)")
+			"2      Kubernetes v1.36.3", "Problems:", "refused-a-aaaa1: nothing is known of it", "1 problem; nothing was changed")
 		c := s.ichor(t, "upgrade", "refused")
-		if c.wants(t, report.ExitConflict, "refused-a-aaaa1: nothing is known of it", "(Unsafe)"); strings.Contains(c.err.String(), "Problems:") {
+		if c.wants(t, report.ExitConflict, "refused-a-aaaa1: nothing is known of it"); strings.Contains(c.err.String(), "Problems:") {
 			t.Errorf("the only problem is in the error, and is listed again:\n%s", c.err.String())
 		}
 		s.ichor(t, "upgrade", "silent", "--dry-run", "-o", "json").wants(t, report.ExitConflict, `"reason": "nothing is known of it`, `"kind":"Unsafe"`)
@@ -96,8 +96,8 @@ func TestUpgrading(t *testing.T) {
 		c := s.ichor(t, "upgrade", "demo")
 		c.says(t, "stage 1: doing")
 		s.signal(t, "demo", string(fault.Unsafe))
-		c.wants(t, report.ExitConflict, "it went wrong (Unsafe)")
-		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "✘ RollingUpgrade has failed: it went wrong (Unsafe)", "→ fix the cause")
+		c.wants(t, report.ExitConflict, "it went wrong")
+		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "✘ RollingUpgrade has failed: it went wrong", "→ fix the cause")
 	})
 
 	t.Run("the commands of the reference work as they are", func(t *testing.T) { s.documented(t, "temporal", 8) })
@@ -141,7 +141,7 @@ func (s *temporalServer) controlsTheUpgrade(t *testing.T) {
 	machine.says(t, `"event":"parked"`)
 	s.ichor(t, "status", "demo").wants(t, report.ExitOK, "stage 1 of 2, Talos v1.13.5 to v1.14.1", "1 of 3 done, 1 blocked, 1 failed",
 		"Blocked: demo-a-aaaa1: drain", "ichor resume demo", "ichor skip-node demo demo-a-aaaa1", "ichor cancel demo")
-	s.ichor(t, "skip-node", "demo", "unheard-of").wants(t, report.ExitInvalid, `there is no node "unheard-of" (Invalid)`)
+	s.ichor(t, "skip-node", "demo", "unheard-of").wants(t, report.ExitInvalid, `there is no node "unheard-of"`)
 	s.ichor(t, "skip-node", "demo", "demo-a-aaaa1").wants(t, report.ExitOK, "demo: demo-a-aaaa1 is skipped")
 
 	s.ichor(t, "approve", "demo").wants(t, report.ExitConflict, "nothing waits for an approval (Conflict)")

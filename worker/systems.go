@@ -65,7 +65,7 @@ func newSystems(c config, st *store.Store, seen *telemetry.Telemetry) Systems {
 	files := etcd.Files{Dir: c.Scratch, Programs: c.EtcdPrograms}
 	return Systems{
 		Clouds: accounts(c, resolver, seen), Machines: talos.Machines{}, Kube: kubeAdapter{}, Factory: factory, Inspect: inspector{factory},
-		Configs: adapter.Configs{}, Kine: adapter.Kine{}, Rotating: adapter.Rotating{}, Replicas: adapter.Replicas{Files: files},
+		Configs: adapter.Configs{Resolver: resolver}, Kine: adapter.Kine{}, Rotating: adapter.Rotating{}, Replicas: adapter.Replicas{Files: files},
 		Files: files, Databases: adapter.Databases{Files: files}, Secrets: resolver, Own: seen.Redact.Watch(settingsResolver(st)),
 		Boundary: attempt.Boundary{Observe: seen.ActivityDone},
 	}

@@ -110,6 +110,9 @@ func (c *Cloud) problemsOf(ctx context.Context, p cloud.Provider, in wire.CheckA
 			out = append(out, activities.AccountProblemOf(fmt.Sprintf("spec.secrets[%d].from", i), err))
 		}
 	}
+	if missing, _ := activities.UnresolvedInPatches(ctx, c.Secrets, spec); len(missing) > 0 { // the creation repeats what gets no answer
+		out = append(out, activities.AccountProblemOf("spec.talos.references", fault.New(fault.Invalid, "", "%s", missing[0].Reason)))
+	}
 	shared, err := activities.CredentialSharing{Store: c.Store, Secrets: c.Secrets, Clouds: c.Clouds}.Check(ctx, in.Name, spec)
 	return slices.Concat(out, shared, unreadableReceivers(ctx, c.Secrets, spec.Notify)), err
 }
@@ -170,7 +173,7 @@ func NeedsOf(name string, spec cluster.Spec) cloud.Needs {
 	for i, g := range spec.NodeGroups {
 		n.Machines = append(n.Machines, cloud.MachineNeeds{
 			Field: fmt.Sprintf("spec.nodeGroups[%d]", i), Role: cluster.RoleWorker, Zones: zones(g.Zones, g.Zone),
-			Flavor: g.Flavor, DiskGiB: g.DiskGiB, Now: g.InitialCount(), Max: g.Max, Spot: g.Spot, Image: g.Image,
+			Flavor: g.Flavor, DiskGiB: g.DiskGiB, DataGiB: cluster.SizesOf(g.DataDisks), Now: g.InitialCount(), Max: g.Max, Spot: g.Spot, Image: g.Image,
 		})
 	}
 	return n

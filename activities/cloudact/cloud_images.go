@@ -53,7 +53,7 @@ func ResolveVersions(
 	out := main
 	for i, g := range spec.NodeGroups {
 		talos, own := spec.TalosOf(g.Name), ArchOf(flavors, g.Flavor)
-		if g.Image != "" || activities.SameTalos(talos, spec.Talos) && own == main.Arch {
+		if g.Image != "" || talos.SameImage(spec.Talos) && own == main.Arch {
 			continue
 		}
 		runs, err := factory.Pin(ctx, spec, talos, own, caps)

@@ -59,6 +59,7 @@ func (c *Cloud) PlanNetworkChange(ctx context.Context, in PlanNetworkChangeInput
 	}
 	rec := out.Record
 	want := InfrastructureSpec(in.Ref, in.Spec)
+	want.Ports = rec.Spec.AllPorts() // they follow the record, so that a change that is never recorded leaves none open
 	if in.Close {
 		// No sweep looks for one once the record has no former ranges.
 		if err := reach.RemoveTalosListener(ctx, p, rec, c.Timing.Poll); err != nil {

@@ -7,9 +7,11 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // PrepareReplacementInput names a node of a cluster on a pool.
@@ -50,6 +52,11 @@ func (c *Cloud) PrepareReplacement(ctx context.Context, in PrepareReplacementInp
 	}
 	out, err = poolCapacity{p, rec.Ref.Name, rec.Spec, rec.Pinned}.source(ctx, in.Group, 0, []string{in.Machine})
 	if err != nil || !out.InPlace {
+		return out, err
+	}
+	if err := activities.NewRenderer(c.Store, c.Configs, rec, secrets.Value{}).CheckSecrets(ctx, in.Group, machines[i].Name); fault.Is(err, fault.Invalid) {
+		return ReplacementSource{Lacks: "has none that would get a config: " + err.Error()}, nil
+	} else if err != nil {
 		return out, err
 	}
 	return out, p.Reserve(ctx, machines[i].Ref)

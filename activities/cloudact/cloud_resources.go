@@ -56,6 +56,11 @@ func (c *Cloud) ResolveCloud(ctx context.Context, in ResolveCloudInput) (Resolve
 			return out, fault.New(fault.KindOf(err), "check secrets", "spec.secrets[%d].from: %v", i, err)
 		}
 	}
+	if problems, err := activities.UnresolvedInPatches(ctx, c.Secrets, in.Spec); err != nil {
+		return out, err
+	} else if len(problems) > 0 {
+		return out, fault.Wrap(fault.Invalid, "check secrets", problems)
+	}
 	if err := (activities.CredentialSharing{Store: c.Store, Secrets: c.Secrets, Clouds: c.Clouds}).RefuseOvertaken(ctx, in.Ref.Name, in.Spec); err != nil {
 		return out, err
 	}
@@ -86,7 +91,7 @@ func InfrastructureSpec(ref cluster.Ref, spec cluster.Spec) cloud.Infrastructure
 		Owner: cloud.Owner{Cluster: ref}, Zone: spec.Cloud.Zone,
 		CIDR: spec.Network.CIDR, Existing: spec.Network.Existing, PrivateNodes: spec.Network.PrivateNodes, AllowedCIDRs: spec.Network.AdminCIDRs,
 		PublicNetwork: spec.Network.PublicNetwork, NameServers: spec.Network.NameServers, VolumeType: spec.Cloud.VolumeType,
-		DirectAddresses: spec.Network.PublicAddresses == cluster.PublicAddressesDirect,
+		DirectAddresses: spec.Network.PublicAddresses == cluster.PublicAddressesDirect, Ports: spec.AllPorts(),
 	}
 	for _, z := range zonesOf(spec) {
 		if !slices.Contains(is.Zones, z) {

@@ -168,7 +168,7 @@ func shown(m cloud.Machine, c cluster.Cloud) driftplan.CloudMachine {
 	}
 	d := m.Details
 	return driftplan.CloudMachine{
-		ID: m.Ref.ID, Flavor: m.Flavor, Zone: m.Zone, Image: m.ImageID, DiskGiB: d.DiskGiB, Stopped: m.State == cloud.MachineStopped,
+		ID: m.Ref.ID, Flavor: m.Flavor, Zone: m.Zone, Image: m.ImageID, DiskGiB: d.DiskGiB, DataGiB: d.DataGiB, Stopped: m.State == cloud.MachineStopped,
 		Detailed: d.Known, Spot: d.Spot, AntiAffinity: d.InPlacementGroup, Networks: strings.Fields(d.Networks),
 	}
 }

@@ -89,7 +89,7 @@ func (d *Drift) formerTaints(ctx context.Context, rec cluster.Record, group stri
 	if err != nil {
 		return nil, err
 	}
-	config, _, err := r.Config(ctx, cluster.RoleWorker, group, n.Name, cluster.Components{})
+	config, err := r.Outline(ctx, cluster.RoleWorker, group, n.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -349,7 +349,7 @@ func (v EtcdState) gate(in EtcdGateInput) (missing string, err error) {
 	case in.Leaving != "" && len(in.Nodes) == 1 && !in.Single:
 		return "", fault.New(fault.Unsafe, op,
 			"%s is the only control plane, so the Kubernetes API will be down while it is changed; "+
-				"allow this with --single-control-plane (strategy.singleControlPlane)", in.Leaving)
+				"set spec.updates.singleControlPlane to true, or allow it once with --single-control-plane", in.Leaving)
 	case in.Leaving != "" && len(in.Nodes) == 2 && !in.Permanently:
 		_, why := plan.QuorumAllows(2, 2, 0, 1)
 		return "", fault.New(fault.Unsafe, op, "%s", why)

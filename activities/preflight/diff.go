@@ -123,7 +123,7 @@ func (p *Preflight) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsIn
 		out.Notes = append(out.Notes, wire.Clip("the manifests of Talos are not compared, since no control plane returned them: "+err.Error()))
 		return nil
 	}
-	config, _, err := r.Config(ctx, node.Role, node.Group, node.Node.Name, cluster.Components{})
+	config, err := r.Outline(ctx, node.Role, node.Group, node.Node.Name)
 	if err != nil {
 		return err
 	}

@@ -158,7 +158,7 @@ func (c *findings) installerOf(to plan.Versions, t wire.UpgradeTarget) string {
 		return name + own.Schematic + ":" + to.Talos
 	}
 	for _, g := range c.rec.Spec.NodeGroups {
-		if g.Name == t.Group && g.Image == "" && (g.Schematic != "" || len(g.Extensions) > 0) {
+		if g.Name == t.Group && g.Image == "" && len(g.Talos().Contents()) > 0 {
 			to.Schematic = c.rec.Pinned.ForGroup(t.Group).Schematic
 		}
 	}

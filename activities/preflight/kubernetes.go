@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/model/preset"
 )
 
 // kubernetes checks what the Kubernetes API reports: removed APIs, disruption budgets, the
@@ -60,8 +61,13 @@ func (c *findings) budgets(ctx context.Context, api activities.KubeAPI) {
 		}
 		return slices.Contains(c.in.Drained, node)
 	}
+	getsNoNode := func() bool { // a replacement comes before the drain
+		version, err := api.AutoscalerVersion(ctx)
+		return err == nil && version == "" && !slices.ContainsFunc(c.in.Strategy.Groups, func(g cluster.GroupStrategy) bool { return g.Surge > 0 }) &&
+			slices.ContainsFunc(c.in.Stages, func(s upgradeplan.Stage) bool { return s.Kind == upgradeplan.StageTalos })
+	}
 	for _, b := range found {
-		if slices.ContainsFunc(b.Nodes, drains) {
+		if slices.ContainsFunc(b.Nodes, drains) && (!b.NeedsNode || getsNoNode()) {
 			c.out.Problems = append(c.out.Problems, b.Refusal)
 		} else {
 			c.out.Warnings = append(c.out.Warnings, b.Refusal)
@@ -72,6 +78,9 @@ func (c *findings) budgets(ctx context.Context, api activities.KubeAPI) {
 // autoscaler checks that the Cluster Autoscaler has the minor version of the cluster: it simulates the
 // scheduler of the Kubernetes version that it was built from.
 func (c *findings) autoscaler(ctx context.Context, api activities.KubeAPI) {
+	if slices.ContainsFunc(c.rec.Spec.Addons, func(a cluster.Addon) bool { return a.Rendered.Preset == preset.Autoscaler }) {
+		return // it follows
+	}
 	version, err := api.AutoscalerVersion(ctx)
 	if err != nil {
 		c.warning("autoscaler", "its version cannot be read: %v; check that it is made for the new Kubernetes", err)

@@ -248,8 +248,9 @@ func (c *findings) etcd(ctx context.Context) {
 	case c.in.Grows:
 	case len(v.Voters) == 1:
 		if !c.in.Strategy.SingleControlPlane {
-			c.problem("strategy.singleControlPlane",
-				"the cluster has one control plane, so the Kubernetes API will be down while it is changed; allow this with --single-control-plane")
+			c.problem("spec.updates.singleControlPlane",
+				"the cluster has one control plane, so the Kubernetes API will be down while it is changed; set this field to true, "+
+					"or allow it once with --single-control-plane")
 		}
 	case len(v.Voters) == 2:
 		_, why := plan.QuorumAllows(2, 2, 0, 1)

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/live"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -101,8 +102,7 @@ func (k *stageCheck) order(ctx context.Context) error {
 		return err
 	}
 	var late verdict // why the wanted configs cannot come first
-	if k.in.ConfigsFirst {
-		const why = "machine configs change first, since they may correct the unfinished upgrade"
+	if why := k.whyConfigsFirst(); why != "" {
 		first := []upgradeplan.EarlyConfig{{Before: k.in.Stages[0].To, Wanted: true, Reason: why}}
 		if late, err = k.walk(ctx, first); err != nil || late.passes() {
 			k.out.Early = first
@@ -128,6 +128,22 @@ func (k *stageCheck) order(ctx context.Context) error {
 			"then the whole spec; apply each with: "+string(remedy.ApplyEdited(remedy.File)))
 	}
 	return nil
+}
+
+// whyConfigsFirst says why the wanted configs should precede all stages; empty if they need not.
+func (k *stageCheck) whyConfigsFirst() string {
+	had, gets := k.rec.Spec, k.in.Last.Spec
+	gains := func(n cluster.NodeKind) bool {
+		return catalog.GainsService(had.TalosOf(n.Group).Extensions, gets.TalosOf(n.Group).Extensions)
+	}
+	switch {
+	case k.in.ConfigsFirst:
+		return "machine configs change first, since they may correct the unfinished upgrade"
+	case k.in.Stages[0].Installs() && slices.ContainsFunc(had.NodeKinds(cluster.Pool{}), gains) &&
+		(!activities.SameConfig(had, gets) || !activities.SamePool(had, gets)):
+		return "machine configs change first, since a new extension waits for its own while the node boots"
+	}
+	return ""
 }
 
 // judgeWanted judges the wanted configs with the wanted versions. A change that keeps the versions may keep what is refused already.

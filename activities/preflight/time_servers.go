@@ -7,7 +7,6 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -34,7 +33,7 @@ func (c *findings) timeServers(ctx context.Context) {
 	var nodes []string
 	for _, same := range byKind(c.in.Nodes, pool) {
 		t := same.nodes[0]
-		config, _, err := r.Config(ctx, t.Role, t.Group, t.Node.Name, cluster.Components{})
+		config, err := r.Outline(ctx, t.Role, t.Group, t.Node.Name)
 		if err != nil {
 			continue
 		}

@@ -55,7 +55,10 @@ func (a *Rotations) PlanRotation(ctx context.Context, in PlanRotationInput) (Pla
 	if len(wanted) == 0 {
 		wanted = cluster.SecretNames()
 	}
-	var refused activities.ProblemList
+	refused, err := activities.UnresolvedInPatches(ctx, a.Configs, rec.Spec)
+	if err != nil {
+		return out, err
+	}
 	for _, name := range wanted {
 		why := rotationplan.NotRotatable(rec.Pinned, name)
 		if why == "" && (rec.Rotation == nil || rec.Rotation.Secret != name) { // that of a rotation in progress was checked when it began

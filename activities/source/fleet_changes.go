@@ -109,13 +109,7 @@ func withoutNewPresetValues(was, want cluster.Cluster) cluster.Cluster {
 		if a.Rendered.Preset == "" || slices.ContainsFunc(was.Spec.Addons, func(old cluster.Addon) bool { return old.Name == a.Name }) {
 			continue
 		}
-		p := preset.All()[a.Rendered.Preset]
-		own := len(p.Addon.Values)
-		for _, v := range p.CloudValues {
-			if v.Cloud == want.Spec.Cloud.Provider {
-				own++
-			}
-		}
+		own := len(preset.All()[a.Rendered.Preset].Addon.Values)
 		want.Spec.Addons[i].Values = a.Values[min(own, len(a.Values)):]
 	}
 	return want

@@ -28,6 +28,8 @@ type ApplyConfigInput struct {
 	KeepVersions bool `json:"keepVersions,omitempty"`
 	// Undrained leaves out a config that needs a reboot, so that none is staged on a node whose drain may never end.
 	Undrained bool `json:"undrained,omitempty"`
+	// NextBoot stages the config, which is for the system that the node has just installed.
+	NextBoot bool `json:"nextBoot,omitempty"`
 }
 
 // ApplyConfigResult is the config that the node has or will have.
@@ -62,7 +64,7 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 	}
 	g := configChange{
 		control: a.Machines, configs: a.Configs, bundle: bundle, node: t.Node, undrained: in.Undrained, settle: settlePolls * a.Timing.Poll,
-		onTrial: len(r.Rec.Former.Admins) > 0 || !attempt.CalledBefore(ctx).IsZero(),
+		onTrial: len(r.Rec.Former.Admins) > 0 || !attempt.CalledBefore(ctx).IsZero(), onlyStaged: in.NextBoot,
 	}
 	if err := g.render(ctx, r, t, in.Components); err != nil {
 		return ApplyConfigResult{}, err
@@ -144,8 +146,8 @@ type configChange struct {
 	out            ApplyConfigResult
 	// taint gives the Node object the taints of the config, once.
 	taint func(context.Context, live.NodeFacts) error
-	// undrained is that of the input. refusedAtOnce means that Talos has asked for a reboot.
-	undrained, refusedAtOnce bool
+	// undrained is that of the input. onlyStaged means that the input or Talos has asked for a reboot.
+	undrained, onlyStaged bool
 	// versions are those of the config that differ from the renderer's.
 	versions cluster.Components
 	// followed means that the config has the present facts of a pool's machine.
@@ -256,7 +258,7 @@ func (g *configChange) advance(ctx context.Context, f live.NodeFacts, running se
 	if err != nil {
 		return false, "", err
 	}
-	if reboot = reboot || g.refusedAtOnce; reboot && g.undrained {
+	if reboot = reboot || g.onlyStaged; reboot && g.undrained {
 		g.out.NeedsReboot = true
 		return true, "needs a reboot", g.keep(ctx, f, running)
 	}
@@ -286,7 +288,7 @@ func (g *configChange) try(ctx context.Context, config secrets.Value) error {
 func (g *configChange) send(ctx context.Context, staged bool) (done bool, saw string, err error) {
 	err = g.control.Apply(ctx, g.bundle, g.node.Address, g.config, staged)
 	if needsReboot(err) && !staged {
-		g.refusedAtOnce = true
+		g.onlyStaged = true
 		return false, "needs a reboot to apply it", nil
 	}
 	if !fault.Is(err, fault.Invalid) {

@@ -119,6 +119,7 @@ func (a *Talos) compareConfig(ctx context.Context, r *activities.Renderer, in Ob
 		// Without an answer the node only has another config, which is no reason for a new machine.
 		fit, _ := r.Fit(ctx, a.Machines, t.Node.Address, n.ConfigSHA256, config)
 		n.WantSHA256, n.Lacks, n.NeedsReboot = fit.SHA256, fit.Lacks, r.NeedsReboot(fit)
+		n.ExtensionSettings = r.ExtensionSettingsDiffer(fit)
 		n.KeepsAPI = t.Role == cluster.RoleControlPlane && r.KeepsAPI(fit, n.Talos)
 	}
 	return nil

@@ -147,7 +147,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	}
 	out = ResolveUpgradeResult{
 		Record: rec, Spec: spec, SpecDigest: digest, Changes: plan.SettingChanges(rec.Spec, spec),
-		ConfigChanged: patchesMachines || !sameConfig(rec.Spec, spec), Former: FormerMachines(rec, spec, machines),
+		ConfigChanged: patchesMachines || !activities.SameConfig(rec.Spec, spec), Former: FormerMachines(rec, spec, machines),
 		Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed, PatchesMachines: patchesMachines,
 		Upgrading: activities.IsUpgrading(rec),
 		Account:   account, Capabilities: p.Capabilities(), Timing: v.Timing, Fix: activities.FixKindOf(rec, spec), Trials: patches.trials,
@@ -284,7 +284,7 @@ func (v *Versions) pinGroups(ctx context.Context, out cluster.Pinned, was, want 
 	}
 	for _, g := range added {
 		talos, arch := want.TalosOf(g.Name), cloudact.ArchOf(flavors, g.Flavor)
-		if g.Image != "" || activities.SameTalos(talos, want.Talos) && arch == out.Arch {
+		if g.Image != "" || talos.SameImage(want.Talos) && arch == out.Arch {
 			continue
 		}
 		runs, err := v.Factory.Pin(ctx, want, talos, arch, p.Capabilities())

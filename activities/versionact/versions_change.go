@@ -3,7 +3,6 @@ package versionact
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/ichor-project/ichor/activities"
@@ -36,7 +35,7 @@ func mergeChange(rec cluster.Record, c wire.UpgradeChange, problems *activities.
 	case c.Schematic != "" && c.Extensions != nil:
 		problems.Add("change.schematic", "a schematic already defines its extensions; set either schematic or extensions")
 	case c.Schematic != "":
-		spec.Talos.Schematic, spec.Talos.Extensions = c.Schematic, nil
+		spec.Talos = spec.Talos.WithImageOf(cluster.Talos{Schematic: c.Schematic})
 	case c.Extensions != nil:
 		spec.Talos.Schematic, spec.Talos.Extensions = "", slices.Clone(c.Extensions)
 	}
@@ -88,9 +87,12 @@ func unconsented(rec cluster.Record, want cluster.Spec, consented []string) acti
 	return out
 }
 
-// unresolved lists the changed secrets of a spec whose references this worker cannot read.
+// unresolved lists the patches and the changed secrets of a spec whose references this worker cannot read.
 func (v *Versions) unresolved(ctx context.Context, was, want cluster.Spec) (activities.ProblemList, error) {
-	var out activities.ProblemList
+	out, err := activities.UnresolvedInPatches(ctx, v.Secrets, want)
+	if err != nil {
+		return nil, err
+	}
 	for i, s := range want.Secrets {
 		if slices.Contains(was.Secrets, s) {
 			continue
@@ -113,9 +115,4 @@ func (v *Versions) refuseShared(ctx context.Context, rec cluster.Record, c wire.
 		return nil
 	}
 	return activities.CredentialSharing{Store: v.Store, Secrets: v.Secrets, Clouds: v.Clouds}.Refuse(ctx, rec.Ref.Name, want)
-}
-
-// sameConfig reports whether the configs of two specs differ only in versions.
-func sameConfig(a, b cluster.Spec) bool {
-	return reflect.DeepEqual(activities.ConfigOnly(a, b), activities.ConfigOnly(b, a))
 }

@@ -1,6 +1,7 @@
 package versionact
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // RecordPatchesInput names a cluster and stored patches.
@@ -31,6 +33,13 @@ func (v *Versions) RecordPatches(ctx context.Context, in RecordPatchesInput) (cl
 					p.Field, remedy.PublishSpec(remedy.File))
 			}
 		}
+		r := activities.NewRenderer(v.Store, v.Configs, *rec, secrets.Value{})
+		r.Rec.Spec = want
+		used, err := r.UsedReferences(ctx)
+		if err := cmp.Or(err, r.CheckSecrets(ctx, cluster.ControlPlaneGroup, "")); err != nil {
+			return false, err
+		}
+		want.Talos.References = used
 		effects, err := v.checkPatches(ctx, *rec, want, nil)
 		if err != nil || in.DryRun {
 			return false, err

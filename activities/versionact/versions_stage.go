@@ -129,9 +129,9 @@ func stageSpec(rec cluster.Record, want cluster.Spec, final cluster.Pinned, to p
 	switch to.Schematic {
 	case rec.Pinned.Schematic: // as in the recorded spec
 	case final.Schematic:
-		spec.Talos.Schematic, spec.Talos.Extensions = want.Talos.Schematic, slices.Clone(want.Talos.Extensions)
+		spec.Talos = spec.Talos.WithImageOf(want.Talos)
 	default:
-		spec.Talos.Schematic, spec.Talos.Extensions = to.Schematic, nil
+		spec.Talos = spec.Talos.WithImageOf(cluster.Talos{Schematic: to.Schematic})
 	}
 	if to.Talos == final.TalosVersion && to.Schematic == final.Schematic {
 		return upgradeplan.WithGroupSchematics(spec, want)

@@ -46,6 +46,7 @@ type MachineNeeds struct {
 	Zones   []string `json:"zones"`
 	Flavor  string   `json:"flavor"`
 	DiskGiB int      `json:"diskGiB"`
+	DataGiB []int    `json:"dataGiB,omitempty"`
 	// Now is the number of machines that are created with the cluster, Max the largest number.
 	Now  int  `json:"now"`
 	Max  int  `json:"max"`

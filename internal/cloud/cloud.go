@@ -131,6 +131,8 @@ type MachineSpec struct {
 	Flavor  string       `json:"flavor"`
 	ImageID string       `json:"imageID"`
 	DiskGiB int          `json:"diskGiB"`
+	// DataGiB are the sizes of further disks, which are deleted with the machine.
+	DataGiB []int `json:"dataGiB,omitempty"`
 	// Subnets are ids of private subnets, Networks ids of further networks.
 	Subnets  []string `json:"subnets,omitempty"`
 	Networks []string `json:"networks,omitempty"`
@@ -149,6 +151,14 @@ type MachineSpec struct {
 	Tags    []cluster.Tag `json:"tags,omitempty"` // the user's own
 	// UserDataSHA256 is the digest of the user data.
 	UserDataSHA256 string `json:"userDataSHA256,omitempty"`
+}
+
+// AllDataGiB returns the size of the data disks together.
+func (s MachineSpec) AllDataGiB() (sum int) {
+	for _, size := range s.DataGiB {
+		sum += size
+	}
+	return sum
 }
 
 // EnsureMachineRequest requests a machine.
@@ -225,6 +235,8 @@ func (m Machine) Reported() string { return cmp.Or(m.Note, "the cloud reports "+
 type MachineDetails struct {
 	// DiskGiB is the size of the root volume; 0 if it is not known.
 	DiskGiB int
+	// DataGiB is that of the disks of MachineSpec.DataGiB together. It is known if DiskGiB is.
+	DataGiB int
 	// Known says that the provider has set the following fields.
 	Known                  bool
 	Spot, InPlacementGroup bool

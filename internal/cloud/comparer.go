@@ -17,7 +17,7 @@ type Comparer interface {
 
 // DiskSizer is implemented by clouds whose list of machines lacks the sizes of disks.
 type DiskSizer interface {
-	// SetDiskSizes sets Details.DiskGiB of listed machines. It stays 0 for those whose root volume the cloud does not show.
+	// SetDiskSizes sets Details.DiskGiB and DataGiB of listed machines. They stay 0 for those whose root volume the cloud does not show.
 	SetDiskSizes(ctx context.Context, machines []Machine) error
 }
 

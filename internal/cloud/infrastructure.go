@@ -57,6 +57,8 @@ type InfrastructureSpec struct {
 	LoadBalancer *cluster.LoadBalancer `json:"loadBalancer,omitempty"`
 	// AllowedCIDRs may connect to the endpoint, in addition to the nodes.
 	AllowedCIDRs []string `json:"allowedCIDRs,omitempty"`
+	// Ports are open to clients outside the cluster, where the cloud has a firewall.
+	Ports []cluster.Port `json:"ports,omitempty"`
 	// FormerCIDRs were allowed by an earlier spec and are removed. Other ranges, which were added
 	// by other means, stay.
 	FormerCIDRs []string `json:"formerCIDRs,omitempty"`

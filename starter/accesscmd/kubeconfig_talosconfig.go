@@ -30,7 +30,7 @@ func NewKubeconfig(a *cli.App) *cobra.Command {
 			if rec.Endpoint == "" {
 				return secrets.Value{}, fault.New(fault.NotFound, "make the kubeconfig", "cluster %q has no endpoint yet (phase %s)", rec.Ref.Name, rec.Phase)
 			}
-			return pki.Kubeconfig(access, rec.Endpoint)
+			return pki.Kubeconfig(access, cluster.EndpointForPeople(rec))
 		})
 }
 

@@ -83,7 +83,7 @@ func (e *clusterExport) addCredentials(files map[string]secrets.Value, access pk
 	if files["talosconfig"], err = pki.Talosconfig(access, endpoints, nil); err != nil {
 		return err
 	}
-	files["kubeconfig"], err = pki.Kubeconfig(access, e.rec.Endpoint)
+	files["kubeconfig"], err = pki.Kubeconfig(access, cluster.EndpointForPeople(e.rec))
 	return err
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/patchref"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 	"github.com/ichor-project/ichor/internal/process/connect"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -58,6 +59,8 @@ type clusterExport struct {
 	read   map[string]secrets.Value
 	// pool is nil until it has been read.
 	pool *cluster.Pool
+	// secrets has the values of references in patches; nil until learnSecrets has run.
+	secrets map[string]secrets.Value
 
 	nodes   []exportedNode
 	unknown []string
@@ -214,6 +217,7 @@ func (e *clusterExport) runningConfigs(ctx context.Context) ([]secrets.Value, []
 // Errors: Unavailable when the store does not answer.
 func (e *clusterExport) configs(ctx context.Context) (all []derive.ConfiguredNode, recorded map[string]secrets.Value, err error) {
 	running, silent := e.runningConfigs(ctx)
+	e.learnSecrets(ctx, running)
 	recorded = map[string]secrets.Value{}
 	for i := range e.nodes {
 		n, config := &e.nodes[i], running[i]
@@ -281,13 +285,30 @@ func (e *clusterExport) newNodeConfigs(ctx context.Context) (all []derive.Config
 	return all, nil
 }
 
+// learnSecrets takes the values of the references in patches from the configs that nodes run, since only workers can resolve them.
+func (e *clusterExport) learnSecrets(ctx context.Context, running []secrets.Value) {
+	listed, values := e.rec.Spec.Talos.References, map[string]string{}
+	for i, n := range e.nodes {
+		if len(values) == len(listed) {
+			break
+		}
+		if outline, err := e.render(ctx, n.Role, n.Group, n.Name); err == nil { // it fails again with the values
+			patchref.Learn(values, listed, outline.Reveal(), running[i].Reveal())
+		}
+	}
+	e.secrets = map[string]secrets.Value{}
+	for ref, value := range values {
+		e.secrets[ref] = secrets.NewValue([]byte(value))
+	}
+}
+
 // render returns the config that the record gives a node, as activities.Renderer does in a worker.
 func (e *clusterExport) render(ctx context.Context, role cluster.Role, group, node string) (secrets.Value, error) {
 	req, err := machineconfig.RequestOf(e.rec, e.bundle, role)
 	if err != nil {
 		return secrets.Value{}, err
 	}
-	req.Group, req.NodeName = group, node
+	req.Group, req.NodeName, req.Secrets = group, node, e.secrets
 	if role == cluster.RoleControlPlane {
 		req.Components = e.rec.VersionsAhead
 	}

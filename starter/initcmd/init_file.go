@@ -90,7 +90,7 @@ func (s *setup) render() []byte {
 		line("", "    zones: %s", yamlList(zones))
 	}
 	renderGroups(spec.NodeGroups, size, line)
-	renderAddons(spec.Addons, line)
+	renderAddons(spec.Addons, spec.Cloud.Provider, line)
 	return []byte(b.String())
 }
 
@@ -106,7 +106,7 @@ func renderGroups(groups []cluster.NodeGroup, size func(flavor string) string, l
 	}
 }
 
-func renderAddons(addons []cluster.Addon, line func(comment, format string, args ...any)) {
+func renderAddons(addons []cluster.Addon, cloud string, line func(comment, format string, args ...any)) {
 	if len(addons) == 0 {
 		line("", "  # addons: [{preset: cert-manager}] # see: ichor addons list")
 		return
@@ -115,7 +115,7 @@ func renderAddons(addons []cluster.Addon, line func(comment, format string, args
 	presets := preset.All()
 	for _, a := range addons {
 		p := presets[a.Preset]
-		if needs := p.AllNeeds(); len(needs) > 0 {
+		if needs := p.AllNeeds(cloud); len(needs) > 0 {
 			line("", "    # Needs %s.", phrase.Printable(strings.Join(needs, "; ")))
 		}
 		line(p.Summary, "    - preset: %s", a.Preset)

@@ -344,7 +344,7 @@ const noAddons = "none"
 func (s *setup) askAddons(ctx context.Context) error {
 	presets := preset.All()
 	maps.DeleteFunc(presets, func(_ string, p preset.Preset) bool {
-		return len(p.Clouds) > 0 && !slices.Contains(p.Clouds, s.cloud.Name)
+		return len(p.Clouds) > 0 && !slices.Contains(p.Clouds, s.cloud.Name) || p.Objects != "" // that needs addresses
 	})
 	names := slices.Sorted(maps.Keys(presets))
 	options := initOptions(names)
@@ -354,7 +354,7 @@ func (s *setup) askAddons(ctx context.Context) error {
 	var add func(name string)
 	add = func(name string) { // after the presets that it needs, since addons are installed in order
 		if !slices.ContainsFunc(s.spec.Addons, func(a cluster.Addon) bool { return a.Preset == name }) {
-			for _, other := range presets[name].With {
+			for _, other := range presets[name].WithOn(s.cloud.Name) {
 				add(other)
 			}
 			s.spec.Addons = append(s.spec.Addons, cluster.Addon{Preset: name})

@@ -324,7 +324,7 @@ func TestInitAddsTheAddonsThatOthersNeed(t *testing.T) {
 		got = append(got, a.Preset)
 	}
 	want := []string{"cilium", "kubelet-csr-approver", "metrics-server", "snapshot-controller", "csi-cloudscale"}
-	if problems := preset.Expand(&c, "v1.14"); err != nil || len(problems) > 0 || !slices.Equal(got, want) {
+	if problems := preset.Expand(&c, preset.Context{Contract: "v1.14"}); err != nil || len(problems) > 0 || !slices.Equal(got, want) {
 		t.Errorf("addons %v: %v, %v", got, err, problems)
 	}
 }

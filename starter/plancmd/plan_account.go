@@ -64,6 +64,9 @@ func (p *Plan) askAccount(ctx context.Context, a *cli.App, l cli.Loaded, via Via
 	a.Config.Local.WarnOfUnsaved(a.Err, p.Wanted.Spec)
 	answer, err := a.Queue.AskAccount(ctx, t, p.Cluster, p.Wanted.Spec)
 	p.AddAccount(p.Wanted.Spec, answer.CheckAccountResult, err)
+	if p.Exists == "" && MissingError(p.Lacks) != nil {
+		p.Verdict = "apply refuses until the account has what is missing"
+	}
 }
 
 // Refused reports whether the cloud refused the credentials, as opposed to an account that was not checked.

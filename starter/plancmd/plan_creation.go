@@ -28,8 +28,8 @@ func createdBy(c cluster.Cluster) []planned {
 	var out []planned
 	image := s.Talos.Version + " with schematic " + s.Talos.Schematic
 	if s.Talos.Schematic == "" {
-		image = s.Talos.Version + " with " + strings.Join(s.Talos.Extensions, ", ")
-		if len(s.Talos.Extensions) == 0 {
+		image = s.Talos.Version + " with " + strings.Join(s.Talos.Contents(), ", ")
+		if len(s.Talos.Contents()) == 0 {
 			image = s.Talos.Version + " without extensions"
 		}
 	}
@@ -76,7 +76,11 @@ func createdBy(c cluster.Cluster) []planned {
 	machines("control plane", cluster.ControlPlaneGroup, s.ControlPlane.Zone, s.ControlPlane.Flavor, s.ControlPlane.DiskGiB, s.ControlPlane.Replicas,
 		s.ControlPlane.AntiAffinity, "")
 	for _, g := range s.NodeGroups {
-		machines("worker", g.Name, g.Zone, g.Flavor, g.DiskGiB, g.InitialCount(), g.AntiAffinity, scales(g))
+		disks := ""
+		for _, d := range g.DataDisks {
+			disks += ", data disk " + d.String()
+		}
+		machines("worker", g.Name, g.Zone, g.Flavor, g.DiskGiB, g.InitialCount(), g.AntiAffinity, disks+scales(g))
 	}
 	return append(out, objectsOf(s)...)
 }

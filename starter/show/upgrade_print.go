@@ -92,7 +92,7 @@ func PrintRefusals(out io.Writer, title string, all []plan.Refusal) {
 		return
 	}
 	fmt.Fprintf(out, "\n%s:\n", title)
-	for _, r := range all {
+	for _, r := range plan.Together(all) {
 		fmt.Fprintf(out, "  %s\n", phrase.Printable(strings.TrimPrefix(r.Field+": "+r.Reason, ": ")))
 	}
 }

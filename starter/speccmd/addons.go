@@ -47,7 +47,7 @@ a preset, name it in the spec:
 			for _, name := range names {
 				p := all[name]
 				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", name, p.Addon.Chart.Version, cmp.Or(p.Tried.Version, "no"),
-					cmp.Or(strings.Join(p.Clouds, ", "), "all"), p.Summary, strings.Join(p.AllNeeds(), "; "))
+					cmp.Or(strings.Join(p.Clouds, ", "), "all"), p.Summary, strings.Join(p.AllNeeds(""), "; "))
 			}
 			return w.Flush()
 		},

@@ -65,6 +65,7 @@ var nodePlugins = map[string]string{
 	"csi-cinder": "registry.k8s.io/provider-os/cinder-csi-plugin:v1",
 	"argo-cd":    "", "aws-load-balancer-controller": "", "cert-manager": "", "cilium": "", "external-dns": "", "flux": "", "gateway-api": "",
 	"kube-prometheus-stack": "", "kubelet-csr-approver": "", "metrics-server": "", "snapshot-controller": "", "traefik": "",
+	"gpu-operator": "", "longhorn": "",
 }
 
 // cloudPresets are those of the chosen cloud, sorted.
@@ -144,7 +145,7 @@ func (s *system) exampleGroups() []cluster.NodeGroup {
 	for _, name := range cloudPresets() {
 		all.Spec.Addons = append(all.Spec.Addons, cluster.Addon{Preset: name})
 	}
-	s.must(preset.Expand(&all, "v1.13").Err())
+	s.must(preset.Expand(&all, preset.Context{Contract: "v1.13"}).Err())
 	add("the presets", cluster.NodeGroup{Flavor: flavors().two}, all.Spec.Talos.Patches)
 	add("this test", cluster.NodeGroup{Flavor: flavors().four, Zones: chosen.Zones[len(chosen.Zones)-1:]}, []cluster.Source{{
 		Inline: `machine: {sysctls: {vm.nr_hugepages: "256"}, sysfs: {kernel.mm.hugepages.hugepages-1048576kB.nr_hugepages: "2"}}`,

@@ -192,7 +192,9 @@ func (p *Pool) Follow(problem string, r remedy.Remedy, acts func()) {
 }
 
 const (
-	DataVolume   = "u-data"
+	DataVolume = "u-data"
+	// OnAbsentDisk passes the validation on each cloud, and matches no disk there.
+	OnAbsentDisk = `provisioning: {diskSelector: {match: "disk.size > 300u * GB"}, maxSize: 400GB}`
 	OnDataDisk   = `provisioning: {diskSelector: {match: "!system_disk"}, maxSize: 400GB}`
 	LockedKey    = "{slot: 0, nodeID: {}, lockToState: true}"
 	LockedVolume = OnDataDisk + ", encryption: {provider: luks2, keys: [" + LockedKey + "]}"

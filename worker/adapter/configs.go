@@ -16,7 +16,7 @@ import (
 )
 
 // Configs implements activities.MachineConfigs with internal/clients/talos.
-type Configs struct{}
+type Configs struct{ secrets.Resolver }
 
 // NewBundle implements activities.MachineConfigs.
 func (Configs) NewBundle(contract string) (secrets.Value, error) {
@@ -39,7 +39,7 @@ func (Configs) UserData(in activities.UserDataRequest) (secrets.Value, string, e
 		return secrets.Value{}, "", err
 	}
 	req.Base, req.Group, req.NodeName, req.First, req.Gzip = in.Base, in.Group, in.Machine, in.First, in.Gzip
-	req.Components, req.Patches, req.Held = in.Components, in.Bodies, in.Held
+	req.Components, req.Patches, req.Secrets, req.Held = in.Components, in.Bodies, in.Secrets, in.Held
 	out, err := machineconfig.Render(req)
 	return out.UserData, out.SHA256, err
 }
@@ -89,6 +89,11 @@ func (Configs) NeedsReboot(from, to secrets.Value, version string) (bool, error)
 // KeepsAPI implements activities.MachineConfigs.
 func (Configs) KeepsAPI(from, to secrets.Value, version string) (bool, error) {
 	return compare.KeepsAPI(from, to, version)
+}
+
+// ExtensionSettingsDiffer implements activities.MachineConfigs.
+func (Configs) ExtensionSettingsDiffer(a, b secrets.Value) (bool, error) {
+	return machineconfig.ExtensionSettingsDiffer(a, b)
 }
 
 // Fit implements activities.MachineConfigs.

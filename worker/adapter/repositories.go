@@ -137,7 +137,10 @@ func (c specChecker) spec(ctx context.Context, st *specStore, files fs.FS, name 
 	f.Path = name
 	src, reader := c.src, SpecReader(st)
 	reader.Files, reader.Charts, reader.Shared = files, c.charts, c.shared
-	reader.Policy = &specfile.Policy{References: src.References, URLs: src.URLs}
+	reader.Policy = &specfile.Policy{References: src.References, URLs: src.URLs, Flag: "--allow"}
+	if strings.HasPrefix(src.Name, cluster.ObjectSourcePrefix) {
+		reader.Policy.Flag = "the worker's --custom-resources-allow"
+	}
 	l, err := reader.Read(ctx, data)
 	if ctx.Err() != nil {
 		return f, ctx.Err()

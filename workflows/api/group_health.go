@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -59,7 +58,7 @@ func (s GroupStatus) shortage(stands bool, now time.Time) *health.Shortage {
 	}
 	out := &health.Shortage{Since: s.Backoff.Since, Ready: s.ready(), Target: s.Target, Remedy: GrowthAdvice(s)}
 	if why := GrowthFailure(s); why != nil {
-		out.Cause = fmt.Sprintf("%s (%s)", why.Message, why.Kind)
+		out.Cause = why.Kind.After(why.Message)
 	}
 	return out
 }

@@ -14,14 +14,15 @@ import (
 // GroupInput is a node group with everything resolved, so that its workflow does not depend on
 // later changes of the cluster.
 type GroupInput struct {
-	Cluster cluster.Ref   `json:"cluster"`
-	Group   string        `json:"group"`
-	Role    cluster.Role  `json:"role"`
-	Cloud   cluster.Cloud `json:"cloud"`
-	Zone    string        `json:"zone"`
-	Flavor  string        `json:"flavor"`
-	DiskGiB int           `json:"diskGiB"`
-	ImageID string        `json:"imageID"`
+	Cluster   cluster.Ref        `json:"cluster"`
+	Group     string             `json:"group"`
+	Role      cluster.Role       `json:"role"`
+	Cloud     cluster.Cloud      `json:"cloud"`
+	Zone      string             `json:"zone"`
+	Flavor    string             `json:"flavor"`
+	DiskGiB   int                `json:"diskGiB"`
+	DataDisks []cluster.DataDisk `json:"dataDisks,omitempty"`
+	ImageID   string             `json:"imageID"`
 	// Image is ImageID if the group has an image of its own instead of the cluster's.
 	Image string `json:"image,omitempty"`
 	// Zones are those over which members are spread evenly; empty means Zone.

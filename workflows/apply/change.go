@@ -68,7 +68,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 	c.members = &membership{scope: s, drains: &drains{s}, hasFile: in.Spec != nil}
 	c.removals = &removals{scope: s, members: c.members}
 	c.sizes = &sizes{scope: s, confirmed: in.Shrink && !in.PlanOnly, only: in.ShrinkGroups}
-	c.unfinished = &unfinished{scope: s, manifests: c.manifests, addons: c.addons}
+	c.unfinished = &unfinished{scope: s, manifests: c.manifests, addons: c.addons, network: c.network}
 	c.round = &round{scope: s, manifests: c.manifests, members: c.members, settings: c.settings}
 	c.planner = &planner{
 		scope: s, settings: c.settings, members: c.members, removals: c.removals, name: in.Cluster, change: in.UpgradeChange,

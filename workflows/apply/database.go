@@ -107,8 +107,9 @@ func (d *database) problem() *plan.Refusal {
 	nodes := d.found.Nodes
 	if d.found.Problem == nil && len(nodes) == 1 && nodes[0].Differs && !nodes[0].IsDown() && !d.Strategy.SingleControlPlane {
 		return &plan.Refusal{
-			Field:  "strategy.singleControlPlane",
-			Reason: "the cluster has one control plane, so the Kubernetes API will be down while kine restarts; allow this with --single-control-plane",
+			Field: "spec.updates.singleControlPlane",
+			Reason: "the cluster has one control plane, so the Kubernetes API will be down while kine restarts; set this field to true, " +
+				"or allow it once with --single-control-plane",
 		}
 	}
 	return d.found.Problem

@@ -1,6 +1,8 @@
 package apply
 
 import (
+	"slices"
+
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
@@ -45,6 +47,7 @@ func takePatches(spec *cluster.Spec, want versionact.ResolveUpgradeResult) strin
 		return "without patches; to correct these, apply a file with the present versions"
 	}
 	spec.ControlPlane.Patches = want.Spec.ControlPlane.Patches
+	spec.Talos.References = plan.SortedSet(slices.Concat(spec.Talos.References, want.Spec.Talos.References))
 	if len(want.Trials) > 0 && want.Fix != upgradeplan.Reverts {
 		return "with spec.controlPlane.patches; spec.talos.patches wait until a node can try network settings"
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/model/catalog"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/disaster"
 )
 
@@ -17,7 +19,9 @@ const (
 	stepZones = "make subnets for new zones"
 )
 
-// network changes the administrators and the subnets of a cluster.
+const stepPorts = "change the ports of the cloud's firewall"
+
+// network changes the administrators, the ports and the subnets of a cluster.
 type network struct{ *scope }
 
 // addsAdministrators reports whether the wanted spec has administrators that the recorded one
@@ -68,6 +72,19 @@ func (n *network) close(ctx workflow.Context) error {
 		return err
 	}
 	return n.Cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Admins: former})
+}
+
+// followPorts gives the firewall of the cloud the recorded ports, if these have changed.
+func (n *network) followPorts(ctx workflow.Context) error {
+	rec := n.Cluster.Resolved.Record
+	if k, _ := catalog.Named(rec.Spec.Cloud.Provider); !k.Firewall || !rec.Pending.Has(cluster.WorkPorts) {
+		return nil
+	}
+	return n.Book.Step(ctx, stepPorts, func(ctx workflow.Context) error {
+		rec.Spec.Cloud = n.Book.Spec.Cloud // it may have other credentials
+		_, _, err := disaster.ChangeNetwork(ctx, n.Book, rec.Spec, false)
+		return err
+	})
 }
 
 // change applies the wanted changes of the cluster's network, and returns all its resources.

@@ -337,8 +337,8 @@ func (p *planner) groupProblems() []plan.Refusal {
 		case isLost && !p.PlanProgress.Plan.IsForWorkers():
 			add("%s has no machine; replace it with: %s", v.Failure.Machine, remedy.Replace(p.Book.Ref().Name, v.Failure.Machine))
 		case v.Failure != nil && !changes && !isLost:
-			add("the group fails: %s (%s); fix the cause and run: %s, or reduce its size",
-				v.Failure.Message, v.Failure.Kind, remedy.ResumeGroup(p.Book.Ref().Name, name))
+			add("the group fails: %s; fix the cause and run: %s, or reduce its size",
+				v.Failure.Kind.After(v.Failure.Message), remedy.ResumeGroup(p.Book.Ref().Name, name))
 			out[len(out)-1].Kind = plan.RefusedUnhealthy
 		case v.Blocked != "":
 			add("the group is blocked: %s", v.Blocked)

@@ -87,7 +87,7 @@ func (p *planner) acceptUnhealthy() {
 // Refusals joins the reasons of all refusals.
 func Refusals(all []plan.Refusal) string {
 	var out []string
-	for _, r := range all {
+	for _, r := range plan.Together(all) {
 		out = append(out, r.Field+": "+r.Reason)
 	}
 	return strings.Join(out, "; ")

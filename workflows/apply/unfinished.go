@@ -20,6 +20,7 @@ type unfinished struct {
 	*scope
 	manifests *manifests
 	addons    *releases
+	network   *network
 }
 
 // isDue reports whether the recorded spec demands something that no upgrade has confirmed.
@@ -83,12 +84,12 @@ func (u *unfinished) finishEarlier(ctx workflow.Context) error {
 	}
 	done := activities.WorkBeforeNodes(u.Cluster.Resolved.Record)
 	if len(u.PlanProgress.Plan.Stages) > 0 { // if this run is stopped, too, only the record tells that nodes are left
-		done = plan.Except(done, []cluster.Work{{Kind: cluster.WorkGroups}})
+		done = plan.Except(done, []cluster.Work{{Kind: cluster.WorkGroups}, {Kind: cluster.WorkDNSName}})
 	}
 	return u.finishDue(ctx, done)
 }
 
-// finishDue sets the Secrets and applies the manifests that no stage has applied, and the addons, and removes what is done from
+// finishDue sets the Secrets and applies the manifests that no stage has applied, the ports and the addons, and removes what is done from
 // the record.
 func (u *unfinished) finishDue(ctx workflow.Context, done []cluster.Work) error {
 	rec, run := u.Cluster.Resolved.Record, u.manifests
@@ -107,6 +108,9 @@ func (u *unfinished) finishDue(ctx workflow.Context, done []cluster.Work) error 
 		if err := runbook.Failed("manifests", u.manifests.apply(ctx, before)); err != nil {
 			return err
 		}
+	}
+	if err := u.network.followPorts(ctx); err != nil {
+		return err
 	}
 	failed, err := u.addons.installAddons(ctx)
 	if err != nil {

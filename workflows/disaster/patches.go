@@ -20,8 +20,11 @@ type Patches struct {
 	New  *cluster.PlanePatches
 }
 
-// Check fails if Record would.
+// Check fails if Record would, or if a secret is missing without which no new control plane gets its config.
 func (p Patches) Check(ctx workflow.Context) error {
+	if spec := p.Book.Spec; p.New == nil && len(spec.Talos.References) > 0 {
+		p.New = &cluster.PlanePatches{Talos: spec.Talos.Patches, ControlPlane: spec.ControlPlane.Patches}
+	}
 	if p.New == nil {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -144,7 +145,7 @@ func (c *creator) ensureMachine(d *runbook.Caller, id, placement string) runbook
 		flavor, zone := c.flavorAndZone(m)
 		in := cloudact.EnsureMachineInput{Cloud: c.in.Cloud, Create: create, Machine: cloud.MachineSpec{
 			ID: id, Name: m.Name, Owner: c.owner(), Role: c.in.Role, Zone: zone, Flavor: flavor,
-			ImageID: c.in.ImageID, DiskGiB: c.in.DiskGiB, Subnets: c.subnetsOf(zone), Networks: c.in.Networks,
+			ImageID: c.in.ImageID, DiskGiB: c.in.DiskGiB, DataGiB: cluster.SizesOf(c.in.DataDisks), Subnets: c.subnetsOf(zone), Networks: c.in.Networks,
 			PlacementGroup: placement, Spot: c.in.Spot, Tags: c.in.Tags, Params: c.in.Params, Attempt: m.Attempt,
 		}}
 		if c.in.Standalone != nil {

@@ -44,7 +44,7 @@ func (p GroupInputs) ControlPlane() api.GroupInput {
 // Worker returns the input of one node group of the spec.
 func (p GroupInputs) Worker(ng cluster.NodeGroup) api.GroupInput {
 	return p.resolved(api.GroupInput{
-		Group: ng.Name, Role: cluster.RoleWorker, Zone: ng.Zone, Zones: ng.Zones, Flavor: ng.Flavor, DiskGiB: ng.DiskGiB,
+		Group: ng.Name, Role: cluster.RoleWorker, Zone: ng.Zone, Zones: ng.Zones, Flavor: ng.Flavor, DiskGiB: ng.DiskGiB, DataDisks: ng.DataDisks,
 		ImageID: ng.Image, Image: ng.Image, Networks: ng.Networks, Tags: tags(ng.Tags), Spot: ng.Spot,
 		Spread: ng.AntiAffinity == nil || *ng.AntiAffinity, Target: ng.InitialCount(),
 		Min: ng.Min, Max: ng.Max, Alternatives: ng.Alternatives, Autoscaling: ng.Autoscaling,
@@ -78,7 +78,7 @@ func (p GroupInputs) resolved(in api.GroupInput) api.GroupInput {
 // MachineSettings are the settings of a group that a machine keeps as long as it exists; see plan.MachineSettings.
 func MachineSettings(in api.GroupInput) string {
 	return plan.MachineSettings(cluster.NodeGroup{
-		Flavor: in.Flavor, DiskGiB: in.DiskGiB, Spot: in.Spot, Image: in.Image, AntiAffinity: &in.Spread, Networks: in.Networks,
+		Flavor: in.Flavor, DiskGiB: in.DiskGiB, DataDisks: in.DataDisks, Spot: in.Spot, Image: in.Image, AntiAffinity: &in.Spread, Networks: in.Networks,
 	})
 }
 

@@ -105,6 +105,9 @@ func (t talosUpgrade) installAndBoot(ctx workflow.Context) error {
 		if err := t.step(ctx, "etcd has quorum for the reboot", t.waitQuorumWithout); err != nil {
 			return err
 		}
+		if err := t.stageExtensionSettings(ctx); err != nil {
+			return err
+		}
 		if !found.Earlier {
 			return t.restart(ctx, t.reboot, t.want)
 		}
@@ -119,6 +122,20 @@ func (t talosUpgrade) installAndBoot(ctx workflow.Context) error {
 	}
 	return runbook.Fail(fault.Unsafe, "%s runs %s after %d reboots, and each boot seemed to have an installation already; replace the node",
 		t.name(), SystemOf(t.booted), installBoots)
+}
+
+// stageExtensionSettings lets the new system boot with the config that its extensions need. Without their kernel modules the boot does not end,
+// and a kubelet exits if it is told of a credential provider that the image lacks.
+func (t talosUpgrade) stageExtensionSettings(ctx workflow.Context) error {
+	if !t.in.Seen.ExtensionSettings {
+		return nil
+	}
+	const name = "stage the settings of its extensions"
+	return t.step(ctx, name, func(ctx workflow.Context) error {
+		_, err := runbook.CallDisruptive(ctx, t.disruption(), t.Waiting(name, t.Timing().Bootstrap), runbook.A.Talos.ApplyMachineConfig,
+			talosact.ApplyConfigInput{NodeWorkInput: t.work(), Stage: &t.in.Stage, KeepVersions: true, NextBoot: true})
+		return err
+	})
 }
 
 func (t talosUpgrade) pull(ctx workflow.Context) error {

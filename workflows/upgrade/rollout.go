@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -359,7 +358,7 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 		case out.Gone:
 			n.State, n.Note = upgradeplan.RolloutSkipped, out.Note
 		case out.Failure != nil:
-			n.State, n.Note = upgradeplan.RolloutFailed, fmt.Sprintf("%s (%s)", out.Failure.Message, out.Failure.Kind)
+			n.State, n.Note = upgradeplan.RolloutFailed, out.Failure.Kind.After(out.Failure.Message)
 			n.observed.Working = out.Working
 		default:
 			n.State, n.Note = upgradeplan.RolloutDone, out.Note

@@ -229,7 +229,7 @@ func (s *Stages) stageSpec(stage upgradeplan.Stage) cluster.Spec {
 	}
 	spec.Talos.Version, spec.Kubernetes.Version = to.Talos, to.Kubernetes
 	if to.Schematic == s.Cluster.Resolved.Pinned.Schematic {
-		spec.Talos.Schematic, spec.Talos.Extensions = s.Cluster.Resolved.Spec.Talos.Schematic, s.Cluster.Resolved.Spec.Talos.Extensions
+		spec.Talos = spec.Talos.WithImageOf(s.Cluster.Resolved.Spec.Talos)
 		if to.Talos == s.Cluster.Resolved.Pinned.TalosVersion {
 			return upgradeplan.WithGroupSchematics(spec, s.Cluster.Resolved.Spec)
 		}

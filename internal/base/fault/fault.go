@@ -250,3 +250,11 @@ func Refine(err error, change func(*Error)) error {
 
 // OneLine keeps a message that may be a whole page to one short line.
 func OneLine(s string) string { return Clip(strings.Join(strings.Fields(s), " "), 200) }
+
+// After returns a message with the kind after it, as people read it. Invalid and Unsafe say nothing that their messages do not.
+func (k Kind) After(message string) string {
+	if k == "" || k == Invalid || k == Unsafe {
+		return message
+	}
+	return message + " (" + string(k) + ")"
+}

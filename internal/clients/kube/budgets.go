@@ -25,7 +25,7 @@ import (
 
 // StuckBudgets returns the pod disruption budgets that may hold up a drain for
 // ever, sorted: those that allow no eviction even while all their pods are
-// healthy, those that the controller cannot compute, and pairs that share a pod,
+// healthy, those whose pods have no other node, those that the controller cannot compute, and pairs that share a pod,
 // which the eviction API refuses. A budget that merely waits for pods to get
 // healthy is none, nor one without pods.
 func (dr *Drainer) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error) {
@@ -37,6 +37,13 @@ func (dr *Drainer) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error)
 	byNamespace := map[string][]policyv1.PodDisruptionBudget{}
 	for _, b := range list.Items {
 		byNamespace[b.Namespace] = append(byNamespace[b.Namespace], b)
+	}
+	if len(byNamespace) == 0 {
+		return nil, nil
+	}
+	all, err := dr.all.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, APIError("list nodes", err)
 	}
 	var out []plan.StuckBudget
 	for namespace, budgets := range byNamespace {
@@ -52,6 +59,10 @@ func (dr *Drainer) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error)
 				return nil, err
 			}
 			if reason == "" {
+				found, err := withoutRoom(ctx, b, pods.Items, all.Items, workloads)
+				if out = append(out, found...); err != nil {
+					return nil, err
+				}
 				continue
 			}
 			nodes, err := workloads.heldNodes(ctx, slices.DeleteFunc(PodsOfBudget(b, pods.Items), func(p *corev1.Pod) bool { return exempts(b, p) }), b)

@@ -80,8 +80,9 @@ func (p *Provider) PlanInfrastructure(spec cloud.InfrastructureSpec) ([]cloud.St
 	if strings.HasPrefix(nodes, "sg-") { // reserved for ids
 		nodes = "ichor-" + nodes
 	}
-	steps = append(steps, inventory.Step(kindSecurityGroup, keyNodes, nodes, "security group "+nodes,
-		tag{Key: paramAllowed, Value: strings.Join(slices.Concat(spec.AllowedCIDRs, spec.LoadBalancer.Ranges()), ",")}).After(existing...))
+	admits := []tag{{Key: paramAllowed, Value: strings.Join(slices.Concat(spec.AllowedCIDRs, spec.LoadBalancer.Ranges()), ",")}}
+	admits = append(admits, cloud.PortParams(spec.Ports)...)
+	steps = append(steps, inventory.Step(kindSecurityGroup, keyNodes, nodes, "security group "+nodes, admits...).After(existing...))
 	if spec.LoadBalancer == nil {
 		return steps, nil
 	}

@@ -27,6 +27,9 @@ const (
 // rootDevice is that of Talos' images.
 const rootDevice = "/dev/xvda"
 
+// dataDevices are those of data disks. The EBS driver attaches its volumes from /dev/xvdaa on, and the first letters may be a flavor's own disks.
+var dataDevices = []string{"/dev/sdf", "/dev/sdg", "/dev/sdh", "/dev/sdi", "/dev/sdj", "/dev/sdk", "/dev/sdl", "/dev/sdm"}
+
 // clientToken is the token by which the cloud deduplicates creates. It is a digest of the
 // machine's identity and of the attempt, and of nothing else: a repeated create may differ in the
 // spec, in the rendered user data and in the release of Ichor, and must still not create a second
@@ -93,6 +96,11 @@ func launchRequest(s cloud.MachineSpec, userData []byte) *ec2.RunInstancesInput 
 		root.VolumeSize = sdk.Int32(int32(s.DiskGiB))
 	}
 	in.BlockDeviceMappings = []types.BlockDeviceMapping{{DeviceName: sdk.String(rootDevice), Ebs: root}}
+	for i, size := range s.DataGiB {
+		data := *root
+		data.VolumeSize = sdk.Int32(int32(size))
+		in.BlockDeviceMappings = append(in.BlockDeviceMappings, types.BlockDeviceMapping{DeviceName: sdk.String(dataDevices[i]), Ebs: &data})
+	}
 	if s.Zone != "" || s.PlacementGroup != "" {
 		in.Placement = &types.Placement{AvailabilityZone: optional(s.Zone), GroupName: optional(s.PlacementGroup)}
 	}

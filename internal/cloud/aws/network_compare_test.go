@@ -178,3 +178,35 @@ func TestForeignGatewayIsFinal(t *testing.T) {
 		}
 	})
 }
+
+func TestPortsOpenAndClose(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := startDrifting(t)
+		i := slices.IndexFunc(d.steps, func(s cloud.Step) bool { return s.Kind == "security-group" })
+		for _, last := range []int{8010, 8020, 0} {
+			spec, want := d.Infrastructure(d.owner), []int(nil)
+			if last > 0 {
+				spec.Ports, want = []cluster.Port{{Port: 8000, EndPort: last, Protocol: "udp", From: []string{"0.0.0.0/0"}}}, []int{8000, last}
+			}
+			steps, err := d.open(t).PlanInfrastructure(spec)
+			d.must(err)
+			d.steps[i] = steps[slices.IndexFunc(steps, func(s cloud.Step) bool { return s.Kind == "security-group" })]
+			if s, _ := d.deviating(); s.Kind != "security-group" {
+				t.Errorf("up to %d: no deviation is found", last)
+			}
+			d.ensure(t, d.request(d.steps[i]))
+			var got []int
+			for _, g := range d.hand.SecurityGroups() {
+				for _, r := range g.Ingress {
+					if r.Protocol == "udp" && r.CIDR.Bits() == 0 {
+						got = append(got, r.From, r.To)
+					}
+				}
+			}
+			if _, left := d.deviating(); !slices.Equal(got, want) || len(left) > 0 {
+				t.Errorf("the ports %v are open, want %v; deviations: %v", got, want, left)
+			}
+		}
+	})
+}

@@ -30,12 +30,13 @@ const rulePrefix = "ichor: "
 type rule struct {
 	protocol string
 	port     int32  // 0 means all
+	more     int32  // the number of ports that follow it
 	from     string // a range of addresses, or the id of a group
 	note     string
 }
 
 func (r rule) compare(o rule) int {
-	return cmp.Or(strings.Compare(r.from, o.from), strings.Compare(r.protocol, o.protocol), cmp.Compare(r.port, o.port))
+	return cmp.Or(strings.Compare(r.from, o.from), strings.Compare(r.protocol, o.protocol), cmp.Compare(r.port, o.port), cmp.Compare(r.more, o.more))
 }
 
 // wantedRules allow all traffic between nodes, and access to both APIs from the given ranges.
@@ -68,6 +69,7 @@ func rulesOf(have []types.IpPermission) []rule {
 	var out []rule
 	for _, h := range have {
 		base := rule{protocol: sdk.ToString(h.IpProtocol), port: max(0, sdk.ToInt32(h.FromPort))}
+		base.more = max(0, sdk.ToInt32(h.ToPort)-base.port)
 		add := func(from, note *string) {
 			r := base
 			r.from, r.note = sdk.ToString(from), sdk.ToString(note)
@@ -107,7 +109,11 @@ func diffRules(have, want []rule) (add, revoke []rule) {
 // rulesToChange returns the rules that a security group lacks for a step, and those that it should not have.
 func rulesToChange(req cloud.EnsureResourceRequest, group *item) (add, revoke []rule) {
 	cidrs := append(splitList(req.Step.Param(paramAllowed)), allowedRanges(req.Have)...)
-	return diffRules(rulesOf(group.Detail.rules), wantedRules(group.ID, cidrs))
+	want := wantedRules(group.ID, cidrs)
+	for _, p := range req.Step.OpenPorts() {
+		want = append(want, rule{protocol: p.Protocol, port: int32(p.First), more: int32(p.Last - p.First), from: p.From, note: rulePrefix + "open port"})
+	}
+	return diffRules(rulesOf(group.Detail.rules), want)
 }
 
 // ruleDeviations describes rules that are missing, and those that are not wanted.
@@ -127,7 +133,10 @@ func (r rule) String() string {
 	if r.port == 0 {
 		return r.from + " to all ports"
 	}
-	return r.from + " to the " + map[int32]string{apiPort: "Kubernetes API", talosPort: "Talos API"}[r.port]
+	if api := map[int32]string{apiPort: "Kubernetes API", talosPort: "Talos API"}[r.port]; api != "" && r.protocol == "tcp" {
+		return r.from + " to the " + api
+	}
+	return cloud.OpenPort{Protocol: r.protocol, First: int(r.port), Last: int(r.port + r.more), From: r.from}.String()
 }
 
 // permissions converts rules for the API.
@@ -136,7 +145,7 @@ func permissions(rules []rule) []types.IpPermission {
 	for _, r := range rules {
 		x := types.IpPermission{IpProtocol: sdk.String(r.protocol)}
 		if r.port != 0 {
-			x.FromPort, x.ToPort = sdk.Int32(r.port), sdk.Int32(r.port)
+			x.FromPort, x.ToPort = sdk.Int32(r.port), sdk.Int32(r.port+r.more)
 		}
 		c, err := netip.ParsePrefix(r.from)
 		switch {

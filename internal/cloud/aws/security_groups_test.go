@@ -33,7 +33,7 @@ func TestRules(t *testing.T) {
 		}},
 	})
 	add, revoke = diffRules(have, want)
-	if diff := cmp.Diff([]rule{{"tcp", 6443, "198.51.100.0/24", rulePrefix + "Kubernetes API"}}, revoke, cmp.AllowUnexported(rule{})); diff != "" {
+	if diff := cmp.Diff([]rule{{"tcp", 6443, 0, "198.51.100.0/24", rulePrefix + "Kubernetes API"}}, revoke, cmp.AllowUnexported(rule{})); diff != "" {
 		t.Errorf("revoked (-want +got):\n%s", diff)
 	}
 	var missing []string

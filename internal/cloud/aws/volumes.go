@@ -31,15 +31,16 @@ func (m *machines) volumes() kind {
 	return k
 }
 
-// SetDiskSizes implements cloud.DiskSizer. The disk of a machine is the volume at the device whose size its launch has set.
+// SetDiskSizes implements cloud.DiskSizer. The disks of a machine are the volumes at the devices of its launch that go with it.
 func (m *machines) SetDiskSizes(ctx context.Context, all []cloud.Machine) error {
 	ctx = httpcall.WithReadRetries(ctx)
-	for some := range slices.Chunk(all, maxFilter-1) { // the limit is for all filters of a request together
+	devices := append([]string{rootDevice}, dataDevices...)
+	for some := range slices.Chunk(all, maxFilter-len(devices)) { // the limit is for all filters of a request together
 		var ids []string
 		for _, machine := range some {
 			ids = append(ids, machine.Ref.Cloud)
 		}
-		in := &ec2.DescribeVolumesInput{Filters: []types.Filter{filter("attachment.instance-id", ids...), filter("attachment.device", rootDevice)}}
+		in := &ec2.DescribeVolumesInput{Filters: []types.Filter{filter("attachment.instance-id", ids...), filter("attachment.device", devices...)}}
 		found, err := pages(ctx, m.calls, "list the volumes of instances", m.ec2.DescribeVolumes, in, &in.NextToken,
 			func(out *ec2.DescribeVolumesOutput) ([]types.Volume, *string) { return out.Volumes, out.NextToken })
 		if err != nil {
@@ -47,8 +48,12 @@ func (m *machines) SetDiskSizes(ctx context.Context, all []cloud.Machine) error 
 		}
 		for _, v := range found {
 			for _, a := range v.Attachments {
-				if i := slices.Index(ids, sdk.ToString(a.InstanceId)); i >= 0 {
+				switch i := slices.Index(ids, sdk.ToString(a.InstanceId)); {
+				case i < 0:
+				case sdk.ToString(a.Device) == rootDevice:
 					some[i].Details.DiskGiB = int(sdk.ToInt32(v.Size))
+				case sdk.ToBool(a.DeleteOnTermination):
+					some[i].Details.DataGiB += int(sdk.ToInt32(v.Size))
 				}
 			}
 		}

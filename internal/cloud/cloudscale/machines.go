@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -144,6 +145,9 @@ func fingerprint(s cloud.MachineSpec) string {
 	return cloud.Fingerprint("machine", s.Zone, s.Flavor, s.ImageID, fmt.Sprint(s.DiskGiB))
 }
 
+// tagData has the GiB of a root volume that are for data disks; see catalog.Cloud.OneDisk.
+const tagData = cluster.TagPrefix + "data-gib"
+
 func machineTags(s cloud.MachineSpec) sdk.TagMap {
 	tags := sdk.TagMap(s.Owner.Tags())
 	for _, t := range s.Tags {
@@ -154,6 +158,9 @@ func machineTags(s cloud.MachineSpec) sdk.TagMap {
 	// Answers have only the slug of a custom image, so its id is in a tag.
 	tags[cluster.TagImage] = s.ImageID
 	tags[cloud.TagRequest] = fingerprint(s)
+	if size := s.AllDataGiB(); size > 0 {
+		tags[tagData] = strconv.Itoa(size)
+	}
 	return tags
 }
 
@@ -177,7 +184,7 @@ func serverRequest(s cloud.MachineSpec, userData []byte, address string) *sdk.Se
 		Name: s.Name, Flavor: s.Flavor, Image: s.ImageID,
 		// The embedded request has another field Zone, which this one hides.
 		Zone:         s.Zone,
-		VolumeSizeGB: s.DiskGiB, Interfaces: &ifaces,
+		VolumeSizeGB: s.DiskGiB + s.AllDataGiB(), Interfaces: &ifaces,
 		SSHKeys:  []string{}, // nil would be sent as null, which is refused
 		UserData: string(userData),
 	}
@@ -346,7 +353,8 @@ func machineOf(s *sdk.Server) cloud.Machine {
 func detailsOf(s *sdk.Server) cloud.MachineDetails {
 	out := cloud.MachineDetails{Known: true, InPlacementGroup: len(s.ServerGroups) > 0}
 	if len(s.Volumes) > 0 {
-		out.DiskGiB = s.Volumes[0].SizeGB
+		out.DataGiB, _ = strconv.Atoi(s.Tags[tagData]) // 0 without the tag
+		out.DiskGiB = s.Volumes[0].SizeGB - out.DataGiB
 	}
 	for _, i := range s.Interfaces {
 		out.Networks += i.Network.UUID + " "

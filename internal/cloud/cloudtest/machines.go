@@ -56,6 +56,7 @@ func testFlavors(t *testing.T, w Cloud) {
 
 func testAdopt(t *testing.T, w Cloud) {
 	spec := w.Machine(owner("u1"), "m1")
+	spec.DataGiB = []int{2, 3}
 	p := w.Open(t)
 	create(t, w, w.Machine(owner("u0"), "m0")) // after this the resources that machines need are visible
 	first, err := p.EnsureMachine(t.Context(), cloud.EnsureMachineRequest{Spec: spec, UserData: w.UserData(), Create: true})
@@ -73,7 +74,8 @@ func testAdopt(t *testing.T, w Cloud) {
 	if m.Details.DiskGiB != 0 {
 		want.Details.DiskGiB = spec.DiskGiB
 	}
-	if p.Capabilities().Pool { // the machine had its name before, and may wait for its config
+	want.Details.DataGiB = m.Details.DataGiB // wantDisk judges it
+	if p.Capabilities().Pool {               // the machine had its name before, and may wait for its config
 		want.Name, want.Note = m.Name, m.Note
 	}
 	if diff := cmp.Diff(want, m); diff != "" {
@@ -105,7 +107,7 @@ func testAdopt(t *testing.T, w Cloud) {
 	wantDisk(t, p, spec)
 }
 
-// wantDisk waits until the cloud shows the disk of the only machine of its owner, if it shows any details.
+// wantDisk waits until the cloud shows the disks of the only machine of its owner, if it shows any details.
 func wantDisk(t *testing.T, p cloud.Provider, spec cloud.MachineSpec) {
 	t.Helper()
 	until(t, "the cloud shows the size of the disk", func() (bool, error) {
@@ -113,7 +115,7 @@ func wantDisk(t *testing.T, p cloud.Provider, spec cloud.MachineSpec) {
 		if sizer, ok := p.(cloud.DiskSizer); ok && err == nil {
 			err = sizer.SetDiskSizes(t.Context(), all)
 		}
-		return len(all) == 1 && (!all[0].Details.Known || all[0].Details.DiskGiB == spec.DiskGiB), err
+		return len(all) == 1 && (!all[0].Details.Known || all[0].Details.DiskGiB == spec.DiskGiB && all[0].Details.DataGiB == spec.AllDataGiB()), err
 	})
 }
 

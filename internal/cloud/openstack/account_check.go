@@ -159,6 +159,9 @@ func (p *Provider) checkMachines(ctx context.Context, n cloud.Needs) (out proble
 				Problem: fmt.Sprintf("the flavor %s has a disk of %d GiB, and the region has no service for volumes", f.Name, f.DiskGiB),
 			})
 		}
+		if len(m.DataGiB) > 0 && s.clientOf(cinder) == nil {
+			out = append(out, cloud.AccountProblem{Field: m.Field + ".dataDisks", Problem: "the region has no service for volumes, so no server can have them"})
+		}
 		if m.Image == "" {
 			continue
 		}

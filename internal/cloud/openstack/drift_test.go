@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 	sim "github.com/ichor-project/ichor/testsuite/devcloud/openstack"
 )
@@ -215,6 +216,26 @@ func TestNewMembersComeFirst(t *testing.T) {
 		}
 		if w.sync(next); w.only("members").Text("name") != "new" {
 			t.Errorf("at the end: %v", w.List("members"))
+		}
+	})
+}
+
+func TestPortsOpenAndClose(t *testing.T) {
+	inProject(t, "ports", sim.Options{}, func(t *testing.T, w *project) {
+		for _, last := range []int{8010, 8020, 0} {
+			var got, want []int
+			if w.spec.Ports = nil; last > 0 {
+				w.spec.Ports, want = []cluster.Port{{Port: 8000, EndPort: last, Protocol: "udp", From: []string{"198.51.100.0/25"}}}, []int{8000, last}
+			}
+			w.build()
+			for _, r := range w.List("security-group-rules") {
+				if r.Text("protocol") == "udp" && r.Text("remote_ip_prefix") == "198.51.100.0/25" {
+					got = append(got, r.Int("port_range_min"), r.Int("port_range_max"))
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("the ports %v are open, want %v", got, want)
+			}
 		}
 	})
 }

@@ -70,7 +70,7 @@ func planSteps(spec cloud.InfrastructureSpec) ([]cloud.Step, error) {
 		return nil, err
 	}
 	name := spec.Owner.Cluster.Name + "-nodes"
-	params := []cluster.Tag{listParam(paramAllowed, spec.AllowedCIDRs), tag(paramVolumeType, spec.VolumeType)}
+	params := append(cloud.PortParams(spec.Ports), listParam(paramAllowed, spec.AllowedCIDRs), tag(paramVolumeType, spec.VolumeType))
 	if !spec.PrivateNodes {
 		params = append(params, tag(paramAddresses, addressesOf(spec)), tag(paramPublic, spec.PublicNetwork))
 	}

@@ -46,6 +46,10 @@ func demands(n cloud.Needs, flavorOf func(name string) flavor) (out []demand) {
 			each("volumes", 1)
 			each("gigabytes", m.DiskGiB)
 		}
+		for _, size := range m.DataGiB {
+			each("volumes", 1)
+			each("gigabytes", size)
+		}
 		switch {
 		case spec.PrivateNodes:
 		case spec.DirectAddresses:

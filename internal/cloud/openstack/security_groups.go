@@ -2,7 +2,6 @@ package openstack
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -53,15 +52,15 @@ type traffic struct {
 
 // String says who may connect to what.
 func (t traffic) String() string {
-	switch t.First {
-	case 0:
+	switch {
+	case t.First == 0:
 		return "the nodes to each other"
-	case apiPort:
+	case t.First == apiPort && t.Protocol == "tcp":
 		return t.Range + " to the Kubernetes API"
-	case talosPort:
+	case t.First == talosPort && t.Protocol == "tcp":
 		return t.Range + " to the Talos API"
 	}
-	return fmt.Sprintf("%s to the %s ports %d to %d", t.Range, t.Protocol, t.First, t.Last)
+	return cloud.OpenPort{Protocol: t.Protocol, First: t.First, Last: t.Last, From: t.Range}.String()
 }
 
 // wantedTraffic is all between nodes, and that to both APIs from the administrators and the subnet. Load balancers connect from the
@@ -88,6 +87,9 @@ func wantedTraffic(req cloud.EnsureResourceRequest, group string) []traffic {
 	}
 	admit(subnet, "tcp", firstNodePort, lastNodePort)
 	admit(subnet, "udp", firstNodePort, lastNodePort)
+	for _, p := range req.Step.OpenPorts() {
+		admit(p.From, p.Protocol, p.First, p.Last)
+	}
 	return out
 }
 

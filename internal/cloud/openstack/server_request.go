@@ -95,17 +95,26 @@ func (m *machines) serverFields(ctx context.Context, spec cloud.MachineSpec, tag
 		fields["security_groups"] = []object{{"name": id}} // names are not unique
 	}
 	volumeType := cloud.TagValue(spec.Params, paramVolumeType)
-	if size.bootsFromVolume(spec.DiskGiB, volumeType) {
-		volume := object{
-			"boot_index": 0, "source_type": "image", "uuid": spec.ImageID, "destination_type": "volume",
-			"volume_size": cmp.Or(spec.DiskGiB, cluster.DefaultDiskGiB), "delete_on_termination": true,
-		}
+	volume := func(from object, size int) object {
+		from["destination_type"], from["volume_size"], from["delete_on_termination"] = "volume", size, true
 		if volumeType != "" {
-			volume["volume_type"] = volumeType
+			from["volume_type"] = volumeType
 		}
-		fields["block_device_mapping_v2"] = []object{volume}
-	} else {
+		return from
+	}
+	boot := object{"boot_index": 0, "source_type": "image", "uuid": spec.ImageID}
+	if size.bootsFromVolume(spec.DiskGiB, volumeType) {
+		boot = volume(boot, cmp.Or(spec.DiskGiB, cluster.DefaultDiskGiB))
+	} else { // Nova wants the boot disk in a list of disks, too
+		boot["destination_type"], boot["delete_on_termination"] = "local", true
 		fields["imageRef"], tags[tagDisk] = spec.ImageID, strconv.Itoa(spec.DiskGiB)
+	}
+	disks := []object{boot}
+	for _, size := range spec.DataGiB {
+		disks, tags[tagData] = append(disks, volume(object{"boot_index": -1, "source_type": "blank"}, size)), strconv.Itoa(spec.AllDataGiB())
+	}
+	if fields["imageRef"] == nil || len(disks) > 1 {
+		fields["block_device_mapping_v2"] = disks
 	}
 	ports, err := m.portsOf(ctx, spec, tags)
 	if fields["networks"] = ports; len(ports) == 0 {

@@ -176,6 +176,7 @@ func (s *server) machine() cloud.Machine {
 	}
 	// A flavor's own disk may be larger than what was requested, and cannot change. SetDiskSizes reads the size of a volume.
 	m.Details.DiskGiB, _ = strconv.Atoi(tags[tagDisk])
+	m.Details.DataGiB, _ = strconv.Atoi(tags[tagData])
 	if m.State == cloud.MachineUnknown || m.State == cloud.MachineStopped && s.Status != "SHUTOFF" {
 		m.Note = "the cloud reports " + safe(s.Status)
 	}

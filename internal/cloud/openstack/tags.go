@@ -16,6 +16,8 @@ const plainPrefix = "ichor_"
 const (
 	// Of servers: what was requested, where the server does not show it. tagAddress is the floating IP that its config names.
 	tagZone, tagDisk, tagSpread = cluster.TagPrefix + "zone", cluster.TagPrefix + "disk", cluster.TagPrefix + "spread"
+	// tagData has the GiB of a server's data disks together.
+	tagData = cluster.TagPrefix + "data-gib"
 	// tagSubnet is the range of the cluster's subnet, and on a load balancer its id.
 	tagSubnet, tagAddress = cluster.TagPrefix + "subnet", cluster.TagPrefix + "address"
 	// tagPublic is the name of the network with a server's public port, and its id on the security group, which has the parameters of machines.

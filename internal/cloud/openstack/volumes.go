@@ -30,7 +30,7 @@ func (c *client) volumeType(ctx context.Context, nameOrID string) (record, error
 	return choose(ctx, c, volumeTypes, "spec.cloud.volumeType", nameOrID)
 }
 
-// SetDiskSizes implements cloud.DiskSizer. The boot volume is the one that goes with its server; those of the CSI driver stay.
+// SetDiskSizes implements cloud.DiskSizer. The boot volume is what goes with its server beside the data disks; those of the CSI driver stay.
 func (c *client) SetDiskSizes(ctx context.Context, machines []cloud.Machine) error {
 	if !slices.ContainsFunc(machines, func(m cloud.Machine) bool { return m.Details.DiskGiB == 0 }) {
 		return nil
@@ -49,14 +49,14 @@ func (c *client) SetDiskSizes(ctx context.Context, machines []cloud.Machine) err
 	}
 	for _, s := range all {
 		for _, v := range s.Volumes {
-			if v.Goes && ofServer[s.ID] == 0 {
-				ofServer[s.ID] = sizes[v.ID]
+			if v.Goes {
+				ofServer[s.ID] += sizes[v.ID]
 			}
 		}
 	}
 	for i, m := range machines {
 		if m.Details.DiskGiB == 0 {
-			machines[i].Details.DiskGiB = ofServer[m.Ref.Cloud]
+			machines[i].Details.DiskGiB = max(0, ofServer[m.Ref.Cloud]-m.Details.DataGiB)
 		}
 	}
 	return nil

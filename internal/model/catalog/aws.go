@@ -47,8 +47,10 @@ func AWS() Cloud {
 	return Cloud{
 		Name: "aws", Title: "AWS", Zone: "eu-central-1a", ZoneForm: awsZone, RegionOf: awsRegion.FindString, Regional: true,
 		VolumeZoneLabel: "topology.ebs.csi.aws.com/zone", SizeOf: awsSize, AMD64: awsIsAMD64, ImageSchematic: AWSPublished,
-		Suggested: awsSuggested, Preferred: "t3.medium", ImageExtensions: []string{"siderolabs/ecr-credential-provider"},
-		UserDataMax: 16 << 10, UserDataGzip: true, MinDiskGiB: 10, AMD64DiskGiB: 11, SpreadLimit: 7, HypervisorMiB: 128, HypervisorPercent: 3,
+		Suggested: awsSuggested, Preferred: "t3.medium", Firewall: true,
+		NVIDIA:          regexp.MustCompile(`^(g4dn|gr?[5-9]\w*|p[4-9][\w-]*)\.`).MatchString,
+		ImageExtensions: []string{"siderolabs/ecr-credential-provider"},
+		UserDataMax:     16 << 10, UserDataGzip: true, MinDiskGiB: 10, AMD64DiskGiB: 11, SpreadLimit: 7, HypervisorMiB: 128, HypervisorPercent: 3,
 		NetworkBits: [2]int{16, 25}, ZoneBits: 3, ZoneTaken: 6, PrivatePath: true, PrivateNodes: true, Spot: true,
 		Unbootable: []string{"t2."}, Chain: true, NeedsController: true,
 		Params: []string{AWSInstanceProfile, PodMetadata, AWSSecurityGroup}, OwnFields: []string{FieldIAM}, Issuer: AWSIssuer,

@@ -33,6 +33,8 @@ type Cloud struct {
 	SizeOf func(flavor string) (Size, bool)
 	// AMD64 reports whether the name of a flavor shows that its processor is amd64. It is nil where names do not.
 	AMD64 func(flavor string) bool
+	// NVIDIA reports whether the name of a flavor shows GPUs that NVIDIA's open drivers support. It is nil where names do not.
+	NVIDIA func(flavor string) bool
 	// Suggested matches the general-purpose flavors that ichor init lists first; nil matches all.
 	Suggested *regexp.Regexp
 	// Preferred is the flavor that ichor init proposes where it is offered; empty for the smallest suggested one.
@@ -47,6 +49,8 @@ type Cloud struct {
 	// ZonalNetworks says that a private network is in one zone, so that all machines of a
 	// cluster are in one zone.
 	ZonalNetworks bool
+	// Firewall says that the cloud filters the traffic to nodes, so that a rule on a node alone opens no port.
+	Firewall bool
 	// UserDataMax is the largest machine config in bytes; 0 for no limit.
 	UserDataMax int
 	// UserDataGzip says that machine configs are compressed before they count for UserDataMax.
@@ -54,6 +58,8 @@ type Cloud struct {
 	// HypervisorMiB and HypervisorPercent of a flavor's memory are, together, the most that a machine
 	// does not get of it.
 	HypervisorMiB, HypervisorPercent int
+	// OneDisk says that data disks are partitions of a root volume that is as much larger, since further volumes would outlast their machine.
+	OneDisk bool
 	// MinDiskGiB is the size of the smallest root volume.
 	MinDiskGiB int
 	// AMD64DiskGiB is that of machines that boot Talos' image for amd64, where this is larger; otherwise 0.

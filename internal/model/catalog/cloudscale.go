@@ -38,7 +38,8 @@ func Cloudscale() Cloud {
 		Name: "cloudscale", Title: "cloudscale.ch", Zone: "lpg1", Zones: []string{"lpg1", "rma1"}, ZonalNetworks: true,
 		RegionOf:        func(zone string) string { return strings.TrimRight(zone, "0123456789") },
 		VolumeZoneLabel: "csi.cloudscale.ch/zone", SizeOf: cloudscaleSize, AMD64: func(string) bool { return true },
-		UserDataMax: 32 << 10, MinDiskGiB: 10, SpreadLimit: 4, NeedsController: true, Adopts: true,
+		UserDataMax: 32 << 10, MinDiskGiB: 10, OneDisk: true, NVIDIA: func(flavor string) bool { return strings.HasPrefix(flavor, "gpu") },
+		SpreadLimit: 4, NeedsController: true, Adopts: true,
 		NetworkBits: [2]int{8, 24}, NetworkTaken: 111, PrivateNodes: true,
 		Specifics: Specifics{
 			Platform: "openstack", ProviderID: "cloudscale://UUID",

@@ -34,7 +34,7 @@ func init() { Add(OpenStack()) }
 func OpenStack() Cloud {
 	return Cloud{
 		Name: "openstack", Title: "OpenStack", Zone: "nova", Chain: true, VolumeZoneLabel: "topology.cinder.csi.openstack.org/zone",
-		UserDataMax: 49149, MinDiskGiB: 10, SpreadLimit: 10, NeedsController: true, Adopts: true,
+		Firewall: true, UserDataMax: 49149, MinDiskGiB: 10, SpreadLimit: 10, NeedsController: true, Adopts: true,
 		NetworkBits: [2]int{8, 28}, NetworkTaken: 9, PrivateNodes: true, Translates: true, Transparent: []string{OpenStackOVN},
 		OwnFields: []string{FieldRegion, FieldVolumeType, FieldPublicAddresses, FieldPublicNetwork, FieldNameServers, FieldBalancerProvider},
 		TagKey:    openstackTagKey, Params: []string{"floatingNetwork", "publicNetwork", "securityGroup", "volumeType"},

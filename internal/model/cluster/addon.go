@@ -25,6 +25,8 @@ type Addon struct {
 	NamespaceLabels map[string]string `json:"namespaceLabels,omitempty"`
 	// Values are documents with values for the chart. They are merged, and later ones win.
 	Values []Source `json:"values,omitempty"`
+	// Addresses are those that the preset metallb gives to Services, as ranges such as 192.168.1.240-192.168.1.250.
+	Addresses []string `json:"addresses,omitempty" text:"free"`
 	// SkipCRDs leaves out the CustomResourceDefinitions in the chart's folder crds.
 	SkipCRDs bool `json:"skipCRDs,omitempty"`
 	// Permanent says that a cluster keeps the addon from its creation to its end, such as its CNI. An apply cannot add

@@ -26,6 +26,7 @@ func (s Spec) normalise() Spec {
 		s.Cloud.Zone = cmp.Or(s.Cloud.Zone, DefaultPoolZone)
 	}
 	s.Talos = s.Talos.normalise()
+	s.Kubernetes.OIDC = s.Kubernetes.OIDC.WithDefaults()
 	s.Network = s.Network.normalise()
 	s.Endpoint = s.Endpoint.normalise()
 	s.IAM = s.IAM.normalise()
@@ -57,7 +58,8 @@ func (t Talos) normalise() Talos {
 	}
 	t.Extensions = copyList(t.Extensions)
 	slices.Sort(t.Extensions)
-	t.Patches = copyList(t.Patches)
+	t.KernelArgs, t.Patches, t.References = copyList(t.KernelArgs), copyList(t.Patches), copyList(t.References) // the order of arguments counts
+	slices.Sort(t.References)
 	return t
 }
 
@@ -79,12 +81,14 @@ func (n Network) normalise() Network {
 		n.AdminCIDRs[i] = canonicalCIDR(n.AdminCIDRs[i])
 	}
 	slices.Sort(n.AdminCIDRs)
+	n.Ports = normalisePorts(n.Ports)
 	n.PodCIDR = canonicalCIDR(cmp.Or(n.PodCIDR, DefaultPodCIDR))
 	n.ServiceCIDR = canonicalCIDR(cmp.Or(n.ServiceCIDR, DefaultServiceCIDR))
 	return n
 }
 
 func (e Endpoint) normalise() Endpoint {
+	e.DNSName = strings.TrimSuffix(strings.ToLower(e.DNSName), ".")
 	switch {
 	case e.LoadBalancer != nil:
 		lb := *e.LoadBalancer
@@ -114,6 +118,8 @@ func (g NodeGroup) normalise(zone string) NodeGroup {
 	g.Zone = zoneOf(g.Zone, g.Zones, zone)
 	g.Extensions = copyList(g.Extensions)
 	slices.Sort(g.Extensions)
+	g.KernelArgs, g.Ports, g.DataDisks = copyList(g.KernelArgs), normalisePorts(g.Ports), copyList(g.DataDisks)
+	slices.SortStableFunc(g.DataDisks, func(a, b DataDisk) int { return strings.Compare(a.Name, b.Name) })
 	g.DiskGiB = cmp.Or(g.DiskGiB, DefaultDiskGiB)
 	g.AntiAffinity = orTrue(g.AntiAffinity)
 	g.Networks = copyList(g.Networks)

@@ -130,6 +130,15 @@ func (r Record) TakesCorrection() bool {
 	return (r.Phase == PhaseCreating || r.Phase == PhaseFailed) && r.BootstrapMachine != "" && r.Recovery == nil && !r.IsImported()
 }
 
+// EndpointForPeople is the URL that kubeconfigs get: that of the DNS name, once all control planes serve it. Ichor itself uses Endpoint, which
+// needs no DNS record.
+func EndpointForPeople(r Record) string {
+	if name := r.Spec.Endpoint.DNSName; name != "" && r.Endpoint != "" && !r.Pending.Has(WorkDNSName) {
+		return "https://" + name + ":6443"
+	}
+	return r.Endpoint
+}
+
 // RolePolicy is a policy that a role of machines has for an addon, as cloud.Roles names them.
 type RolePolicy struct {
 	Addon  string `json:"addon"`

@@ -112,14 +112,21 @@ type Talos struct {
 	// Extensions are official system extensions, for example
 	// "siderolabs/intel-ucode".
 	Extensions []string `json:"extensions,omitempty"`
+	// KernelArgs are further arguments of the kernel, for example "net.ifnames=0".
+	// They become part of the image, like Extensions.
+	KernelArgs []string `json:"kernelArgs,omitempty" text:"free"`
 	// Patches are strategic-merge config patches for all nodes.
 	Patches []Source `json:"patches,omitempty"`
+	// References is set by Ichor: the references to secrets in all patches. The worker
+	// resolves only these.
+	References []string `json:"references,omitempty" text:"free"`
 }
 
 // Kubernetes is the Kubernetes of the cluster.
 type Kubernetes struct {
 	// Version is a complete version, for example "v1.36.3".
 	Version string `json:"version" text:"version" jsonschema:"pattern=^v?[0-9]+\\.[0-9]+\\.[0-9]+"`
+	OIDC    OIDC   `json:"oidc,omitzero"`
 }
 
 // Network is the private network of the cluster, and the addresses with access to it.
@@ -148,6 +155,8 @@ type Network struct {
 	// AllowWorld must be true when AdminCIDRs has the whole internet, such as
 	// 0.0.0.0/0 or ::/0, or when Ichor cannot restrict the endpoint to them.
 	AllowWorld bool `json:"allowWorld,omitempty"`
+	// Ports are opened on all nodes, in their own firewall and in that of the cloud.
+	Ports []Port `json:"ports,omitempty"`
 	// PodCIDR is the range of pod addresses, a /24 of it per node; default
 	// 10.244.0.0/16.
 	PodCIDR string `json:"podCIDR,omitempty"`
@@ -189,6 +198,9 @@ type Endpoint struct {
 	// VIP is an unused IP address in spec.network.cidr that the control planes
 	// share, for the provider "machines". Address defaults to it.
 	VIP string `json:"vip,omitempty"`
+	// DNSName is a name that you point at the endpoint. Certificates and kubeconfigs
+	// get it. Unlike the other fields, it can change.
+	DNSName string `json:"dnsName,omitempty"`
 }
 
 // LoadBalancer is a load balancer of the cloud.
@@ -265,16 +277,22 @@ type NodeGroup struct {
 	Zones []string `json:"zones,omitempty"`
 	// DiskGiB is the size of the root volume; default 50.
 	DiskGiB int `json:"diskGiB,omitempty" jsonschema:"minimum=10"`
+	// DataDisks are further disks of each machine, with their user volumes.
+	DataDisks []DataDisk `json:"dataDisks,omitempty"`
 	// Image is the cloud's id of an image to use instead of the cluster's.
 	Image string `json:"image,omitempty"`
 	// Extensions are system extensions of this group instead of the cluster's, for
 	// example a driver.
 	Extensions []string `json:"extensions,omitempty"`
+	// KernelArgs are kernel arguments of this group instead of the cluster's.
+	KernelArgs []string `json:"kernelArgs,omitempty" text:"free"`
 	// Schematic is the id of a schematic of the Image Factory for this group. Give
 	// it or Extensions.
 	Schematic string `json:"schematic,omitempty" jsonschema:"pattern=^[0-9a-f]{64}$"`
 	// Networks are further networks (the cloud's ids) beside the cluster's.
 	Networks []string `json:"networks,omitempty"`
+	// Ports are opened on the nodes of this group, beside those of spec.network.
+	Ports []Port `json:"ports,omitempty"`
 	// Spot requests spot instances: cheaper machines that the cloud may end at any
 	// time. The group replaces them. Only on clouds that have them.
 	Spot bool `json:"spot,omitempty"`
@@ -385,6 +403,9 @@ const (
 	DefaultServiceCIDR = "10.96.0.0/12"
 	DefaultDatastore   = "etcd"
 )
+
+// GPULabel is the label by which the Cluster Autoscaler knows a group with GPUs. Its value is their type.
+const GPULabel = "ichor.dev/gpu"
 
 // Kinds of the other files of a fleet.
 const (

@@ -121,15 +121,3 @@ func SameVariants(a, b []Variant) bool {
 			x.ImageURL == y.ImageURL && x.ImageID == y.ImageID && x.InstallerImage == y.InstallerImage
 	})
 }
-
-// TalosOf returns the Talos settings of a group: those of the cluster, with the group's own schematic or
-// extensions.
-func (s Spec) TalosOf(group string) Talos {
-	t := s.Talos
-	for _, g := range s.NodeGroups {
-		if g.Name == group && (g.Schematic != "" || len(g.Extensions) > 0) {
-			t.Schematic, t.Extensions = g.Schematic, slices.Clone(g.Extensions)
-		}
-	}
-	return t
-}

@@ -13,6 +13,8 @@ const (
 	WorkGroups     WorkKind = "groups"              // groups have to be told their settings; every recorded stage adds it
 	WorkBootstrap  WorkKind = "bootstrap-manifests" // the manifests that Talos renders have to be applied and rolled out
 	WorkFirstNodes WorkKind = "first-nodes"         // the nodes that a corrected creation has not waited for have to become ready
+	WorkPorts      WorkKind = "ports"               // the cloud's firewall has to follow the open ports
+	WorkDNSName    WorkKind = "dns-name"            // control planes may lack the endpoint's DNS name in their certificates
 	WorkManifest   WorkKind = "manifest"
 	WorkAddon      WorkKind = "addon"
 	WorkSecret     WorkKind = "secret" // its name is NAMESPACE/NAME#KEY

@@ -72,10 +72,10 @@ func (s SpecAndPool) layers(read func(cluster.Source) decode.DocumentSettings) m
 			out[at]["image"] = own
 		}
 	}
-	add(layer{}, s.Spec.Talos.Patches, s.Spec.Talos.Schematic, strings.Join(s.Spec.Talos.Extensions, " "))
+	add(layer{}, s.Spec.Talos.Patches, s.Spec.Talos.Contents()...)
 	add(layer{group: cluster.ControlPlaneGroup}, s.Spec.ControlPlane.Patches)
 	for _, g := range s.Spec.NodeGroups {
-		add(layer{group: g.Name}, g.Patches, g.Schematic, strings.Join(g.Extensions, " "))
+		add(layer{group: g.Name}, g.Patches, g.Talos().Contents()...)
 	}
 	for _, m := range s.Pool.Spec.Machines {
 		if add(layer{machine: m.Name}, m.Patches, m.Schematic, m.Installer); m.Network != nil {

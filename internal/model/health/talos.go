@@ -114,8 +114,8 @@ func VolumeFault(address string, v live.FailedVolume, pool bool) live.MachineFau
 	case !v.Located && strings.HasPrefix(v.ID, existingPrefix):
 		f.Kind, f.Do = live.FaultNoDisk, "attach its disk, or correct its selector, or remove its patch; see: "+status
 	case !v.Located && !pool:
-		f.Kind, f.Do = live.FaultNoDisk, "Ichor gives a machine of a cloud one disk, so put the volume on that and leave it room with the maxSize "+
-			"of EPHEMERAL, or remove its patch; see: "+status
+		f.Kind, f.Do = live.FaultNoDisk, "put the volume on the system disk and leave it room with the maxSize of EPHEMERAL, "+
+			"or remove its patch and give its group dataDisks; see: "+status
 	case !v.Located:
 		f.Kind = live.FaultNoDisk
 	case v.Undecrypted:

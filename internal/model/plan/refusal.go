@@ -11,11 +11,26 @@ type Refusal struct {
 	Lose string `json:"lose,omitempty"`
 }
 
-// StuckBudget is a disruption budget that allows no eviction even while all its pods are healthy.
+// Together merges the refusals that have the same reason, so that it is said once, after all their fields.
+func Together(all []Refusal) (out []Refusal) {
+	at := map[string]int{}
+	for _, r := range all {
+		if i, known := at[r.Reason]; known && r.Field != "" {
+			out[i].Field += ", " + r.Field
+			continue
+		}
+		at[r.Reason], out = len(out), append(out, r)
+	}
+	return out
+}
+
+// StuckBudget is a disruption budget that holds a drain even while all its pods are healthy.
 type StuckBudget struct {
 	Refusal
 	// Nodes are those whose drain it certainly holds until a person acts, sorted.
 	Nodes []string
+	// NeedsNode says that the budget allows evictions, and that one more node would end that hold.
+	NeedsNode bool
 }
 
 // RefusalKind is a class of refusals.

@@ -113,10 +113,10 @@ func affected(e Effect, d difference, was, want cluster.Spec, sizes map[string]i
 		return nil
 	case d.group == "":
 		groups = []string{cluster.ControlPlaneGroup}
-		ownImage := d.key == "talos.schematic" || d.key == "talos.extensions"
+		field := strings.TrimPrefix(d.key, "talos.")
 		for _, g := range was.NodeGroups {
 			_, stays := GroupNamed(want, g.Name) // the nodes of a group that goes get nothing
-			if stays && (!ownImage || g.Schematic == "" && len(g.Extensions) == 0) {
+			if stays && (!cluster.IsImageField(field) || g.Inherits(field)) {
 				groups = append(groups, g.Name)
 			}
 		}
@@ -292,7 +292,7 @@ func compareFields(at difference, was, want reflect.Value) []difference {
 		name, _, _ := strings.Cut(was.Type().Field(i).Tag.Get("json"), ",")
 		d := at
 		d.key, d.Field, d.path = strings.TrimPrefix(at.key+"."+name, "."), at.Field+"."+name, at.path+"."+name
-		if d.key == "controlPlane" || d.key == "kine" || d.key == "iam" {
+		if slices.Contains([]string{"controlPlane", "kine", "iam", "kubernetes.oidc"}, d.key) {
 			d.group = cluster.ControlPlaneGroup
 		}
 		a, b := was.Field(i).Interface(), want.Field(i).Interface()
@@ -301,6 +301,12 @@ func compareFields(at difference, was, want reflect.Value) []difference {
 		manifests, areManifests := a.([]cluster.Manifest)
 		addons, areAddons := a.([]cluster.Addon)
 		planes, areControlPlanes := a.(cluster.ControlPlane)
+		if had, ok := a.(cluster.Endpoint); ok {
+			gets := b.(cluster.Endpoint)
+			out = append(out, compareDNSNames(d, had.DNSName, gets.DNSName)...)
+			had.DNSName, gets.DNSName = "", ""
+			a, b = had, gets
+		}
 		switch {
 		case areGroups:
 			out = append(out, compareGroups(d, groups, want.Field(i).Interface().([]cluster.NodeGroup))...)
@@ -324,6 +330,16 @@ func compareFields(at difference, was, want reflect.Value) []difference {
 		}
 	}
 	return out
+}
+
+// compareDNSNames compares the one field of the endpoint that can change.
+func compareDNSNames(d difference, was, want string) []difference {
+	if was == want {
+		return nil
+	}
+	d.key, d.Field, d.path, d.group = d.key+".dnsName", d.Field+".dnsName", d.path+".dnsName", cluster.ControlPlaneGroup
+	d.rule, d.From, d.To = fieldRules[d.key], was, want
+	return []difference{d}
 }
 
 // compareGroups compares node groups by name.

@@ -40,6 +40,7 @@ func specFields(t *testing.T, prefix string, of reflect.Type) []string {
 
 func TestEveryFieldHasARule(t *testing.T) {
 	known := specFields(t, "", reflect.TypeFor[cluster.Spec]())
+	known = append(known, "endpoint.dnsName") // the exception to the rule of its struct
 	for _, key := range slices.Sorted(maps.Keys(fieldRules)) {
 		if !slices.Contains(known, key) {
 			t.Errorf("there is no field spec.%s", key)
@@ -62,7 +63,11 @@ func otherValue(v reflect.Value) {
 	case reflect.Float64:
 		v.SetFloat(v.Float() + 0.5)
 	case reflect.Struct:
-		otherValue(v.Field(v.NumField() - 1))
+		last := v.NumField() - 1
+		if v.Type().Field(last).Name == "DNSName" { // it has a rule of its own
+			last--
+		}
+		otherValue(v.Field(last))
 	case reflect.Pointer:
 		next := reflect.New(v.Type().Elem())
 		if !v.IsNil() {

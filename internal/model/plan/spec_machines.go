@@ -13,6 +13,9 @@ import (
 // those of one group may differ.
 func MachineSettings(g cluster.NodeGroup) string {
 	out := []string{g.Flavor, fmt.Sprintf("%d GiB", cmp.Or(g.DiskGiB, cluster.DefaultDiskGiB))}
+	for _, d := range g.DataDisks {
+		out = append(out, d.String())
+	}
 	if g.Spot {
 		out = append(out, "spot")
 	}

@@ -33,10 +33,7 @@ func valueText(value any) string {
 	case *cluster.Backup:
 		return jsonText(v)
 	case cluster.Source:
-		if v == (cluster.Source{}) {
-			return ""
-		}
-		return sourceText(v)
+		return optionalSourceText(v)
 	case []cluster.Source:
 		return listText(v, sourceText)
 	case []cluster.KubeSecret:
@@ -51,18 +48,39 @@ func valueText(value any) string {
 			}
 			return s.String() + " (" + strings.Join(may, "; ") + ")"
 		})
+	case []cluster.DataDisk:
+		return listText(v, cluster.DataDisk.String)
+	case []cluster.Port:
+		return listText(v, cluster.Port.String)
+	case cluster.OIDC:
+		return oidcText(v)
 	case []cluster.Receiver:
 		return listText(v, cluster.Receiver.String)
 	case *cluster.ExistingNetwork:
-		if v == nil {
-			return ""
-		}
-		subnets := listText(v.Subnets, func(s cluster.ZoneSubnet) string { return s.ID + " in " + s.Zone })
-		return fmt.Sprintf("network %s, subnet %s, %s", v.Network, v.Subnet+subnets, v.CIDR)
+		return existingText(v)
 	case cluster.Endpoint:
 		return endpointText(v)
 	}
 	return fmt.Sprint(value) // a text, number or boolean
+}
+
+func existingText(v *cluster.ExistingNetwork) string {
+	if v == nil {
+		return ""
+	}
+	subnets := listText(v.Subnets, func(s cluster.ZoneSubnet) string { return s.ID + " in " + s.Zone })
+	return fmt.Sprintf("network %s, subnet %s, %s", v.Network, v.Subnet+subnets, v.CIDR)
+}
+
+func oidcText(o cluster.OIDC) string {
+	if o == (cluster.OIDC{}) {
+		return ""
+	}
+	text := fmt.Sprintf("%s for the client %s, with the claims %s and %s after %q", o.IssuerURL, o.ClientID, o.UsernameClaim, o.GroupsClaim, o.Prefix)
+	if o.CA != "" {
+		text += ", CA " + cluster.Digest([]byte(o.CA))[:12]
+	}
+	return text
 }
 
 func endpointText(e cluster.Endpoint) string {
@@ -101,6 +119,13 @@ func listText[T any](list []T, text func(T) string) string {
 		out[i] = text(v)
 	}
 	return strings.Join(out, ", ")
+}
+
+func optionalSourceText(s cluster.Source) string {
+	if s == (cluster.Source{}) {
+		return ""
+	}
+	return sourceText(s)
 }
 
 // sourceText names a document by its digest. Its text may contain secrets.

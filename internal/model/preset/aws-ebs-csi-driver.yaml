@@ -17,7 +17,7 @@ addon:
     # Without an OIDC issuer the controller has the role of a control plane, from the metadata service, which only the host's network reaches.
     # A host has room for one of its pods. Its role reaches only volumes and snapshots with this tag. The node service needs no role.
     - inline: |
-        controller: {replicaCount: CONTROLLER_REPLICAS, extraVolumeTags: {ichor/volumes-of: "CLUSTER_NAME"}}
+        controller: {replicaCount: {{min 2 .ControlPlanes}}, extraVolumeTags: {ichor/volumes-of: "{{.Name}}"}}
         node: {metadataSources: kubernetes}
 objectPatches: |
   apiVersion: apps/v1
@@ -30,6 +30,7 @@ objectPatches: |
         nodeSelector: {$patch: replace, node-role.kubernetes.io/control-plane: ""}
         affinity: {nodeAffinity: null}
         tolerations: [{key: node-role.kubernetes.io/control-plane, effect: NoSchedule}]
+storageClass: cloud
 controller: ebs-plugin
 policies: [service-role/AmazonEBSCSIDriverPolicy]
 tried: {version: 2.64.0, objects: 20, clouds: [aws]}

@@ -10,13 +10,13 @@ addon:
   values:
     # Services of type LoadBalancer stay with the cloud controller manager.
     - inline: |
-        clusterName: "CLUSTER_NAME"
+        clusterName: "{{.Name}}"
         enableServiceMutatorWebhook: false
     # It finds its VPC, and without an OIDC issuer its role, in the metadata service, which only the host's network reaches. A host has room
     # for one of its pods.
     - inline: |
         hostNetwork: true
-        replicaCount: CONTROLLER_REPLICAS
+        replicaCount: {{min 2 .ControlPlanes}}
         updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}
 objectPatches: |
   apiVersion: apps/v1
@@ -30,6 +30,7 @@ objectPatches: |
         tolerations: [{key: node-role.kubernetes.io/control-plane, effect: NoSchedule}]
 ports:
   - {name: aws-load-balancer-webhook, protocol: tcp, ports: [9443]}
+  - {name: aws-load-balancer-metrics, protocol: tcp, ports: [8080], controlPlane: true}
 controller: aws-load-balancer-controller
 policies: [ichor-load-balancer-controller]
 needs: subnets in two zones; for public subnets, Ingresses with the scheme internet-facing

@@ -25,9 +25,9 @@ addon:
     # Cilium answers at node ports and host ports before the firewall of Talos sees a packet, by default at an address
     # of each device, also the public one. Its pods read their settings only when they start.
     - inline: |
-        nodePort: {addresses: [NODE_NETWORK]}
+        nodePort: {addresses: [{{.NodeNetwork}}]}
         rollOutCiliumPods: true
-        operator: {rollOutPods: true}
+        operator: {rollOutPods: true, replicas: {{min 2 .Nodes}}}
     # Hubble's certificates last a year, and the chart never replaces those that it has issued itself.
     - inline: |
         hubble: {tls: {auto: {method: cronJob}}}
@@ -51,6 +51,7 @@ patches:
 ports:
   - {name: cilium-health, protocol: tcp, ports: [4240]}
   - {name: cilium-hubble, protocol: tcp, ports: [4244]}
+  - {name: cilium-metrics, protocol: tcp, ports: [9962-9965]}
   - {name: cilium-wireguard, protocol: udp, ports: [51871]}
 needs: a new cluster
 tried: {version: 1.19.6, objects: 28, clouds: [aws, cloudscale]}

@@ -11,11 +11,22 @@ addon:
     # The driver shares the Secret of the cloud controller manager. The chart's other folder, /etc/cacert, is not on Talos.
     - inline: |
         secret: {enabled: true, hostMount: false, create: false, name: cloud-config}
-        storageClass: {delete: {isDefault: true}}
         csi:
           plugin:
             volumes: []
             volumeMounts: [{name: cloud-config, mountPath: /etc/config, readOnly: true}]
+    # The chart's classes create a volume in any zone, before its pod has a node. That cannot be changed in a class that exists.
+    - inline: |
+        storageClass:
+          custom: |
+            apiVersion: storage.k8s.io/v1
+            kind: StorageClass
+            metadata:
+              name: cinder
+              annotations: {storageclass.kubernetes.io/is-default-class: "true"}
+            provisioner: cinder.csi.openstack.org
+            allowVolumeExpansion: true
+            volumeBindingMode: WaitForFirstConsumer
     # Volumes are marked with the cluster's uid. It is not known when the chart is rendered, so a second flag overrides clusterID.
     - inline: |
         csi:
@@ -42,5 +53,6 @@ objectPatches: |
       spec:
         containers: [{name: cinder-csi-plugin, env: [{name: ICHOR_UID, $patch: delete}]}]
         volumes: [{name: cloud-config, secret: null, configMap: {name: cinder-csi-node, optional: true}}]
+storageClass: cloud
 with: [snapshot-controller]
 needs: the Secret cloud-config in kube-system, which Ichor fills for its built-in cloud controller manager

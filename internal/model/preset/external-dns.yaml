@@ -9,7 +9,7 @@ addon:
   values:
     # The records of the cluster have its name, and stay when their Service goes.
     - inline: |
-        txtOwnerId: "CLUSTER_NAME"
+        txtOwnerId: "{{.Name}}"
         policy: upsert-only
 needs: values with the provider of your DNS and its credentials
 tried: {version: 1.21.1, objects: 7, clouds: [aws, cloudscale]}

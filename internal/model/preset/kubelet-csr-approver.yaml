@@ -7,20 +7,21 @@ addon:
     version: 1.2.13
     sha256: 82115aa27850d7206d7d5bf951e6cc5dc843452d9dac2c737aa8d9b32480ffd6
   values:
-    # The names of nodes begin with that of the cluster, and are in no DNS.
+    # The names of nodes are in no DNS. On a cloud they begin with that of the cluster, but the cloud controller of AWS gives nodes those of its DNS.
     - inline: |
-        providerRegex: ^CLUSTER_NAME-
         bypassDnsResolution: true
+        {{- if eq .Provider "aws"}}
+        providerRegex: ^({{.Name}}|ip|i|ec2)-
+        allowedDnsNames: 3
+        bypassHostnameCheck: true
+        {{- else if .Machines}}
+        providerRegex: '^{{.MachineNames}}(\.|$)'
+        {{- else}}
+        providerRegex: ^{{.Name}}-
+        {{- end}}
     # With a certificate for localhost or the address of a Service, a node could pose as the Kubernetes API.
     - inline: |
-        providerIpPrefixes: [NODE_ADDRESSES]
-cloudValues:
-  # The cloud controller of AWS gives nodes the names of its DNS.
-  - cloud: aws
-    inline: |
-      providerRegex: ^(CLUSTER_NAME|ip|i|ec2)-
-      allowedDnsNames: 3
-      bypassHostnameCheck: true
+        providerIpPrefixes: [{{.NodeAddresses}}]
 patches:
   - contract: v1.13
     inline: |

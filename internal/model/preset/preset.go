@@ -1,5 +1,6 @@
 // Package preset has Helm charts with values that fit clusters of Ichor, and with what else a cluster needs for them:
-// config patches, ports between nodes, and other addons. Each is a YAML file.
+// config patches, ports between nodes, and other addons. Each is a YAML file, whose values, patches and objects are
+// templates that ask facts about the cluster.
 package preset
 
 import (
@@ -8,8 +9,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -29,10 +30,21 @@ type Preset struct {
 	Addon   cluster.Addon `json:"addon"`
 	// Clouds are those for which it is; none means all.
 	Clouds []string `json:"clouds,omitempty"`
-	// CloudValues are more values on some clouds; they win over those of Addon.
-	CloudValues []CloudValues `json:"cloudValues,omitempty"`
-	// With are presets that the spec must have, too.
-	With []string `json:"with,omitempty"`
+	// With are presets that the spec must have, too, except on the clouds WithoutOn.
+	With      []string `json:"with,omitempty"`
+	WithoutOn []string `json:"withoutOn,omitempty"`
+	// Objects is a list of objects of the chart's own kinds. They become a second addon, since those kinds have to exist first.
+	Objects string `json:"objects,omitempty" text:"verbatim"`
+	// Privileged is a template that gives "true" if pods need the host only in some clusters.
+	Privileged string `json:"privileged,omitempty" text:"verbatim"`
+	// StorageClass is "cloud" or "own" for a preset that has one.
+	StorageClass string `json:"storageClass,omitempty"`
+	// Extensions are added to all nodes, and GPUExtensions to groups with NVIDIA's GPUs.
+	Extensions    []string `json:"extensions,omitempty"`
+	GPUExtensions []string `json:"gpuExtensions,omitempty"`
+	// Volume is the user volume that nodes need. With VolumeLabel, the groups that have it get that label, and the others need none.
+	Volume      string `json:"volume,omitempty"`
+	VolumeLabel string `json:"volumeLabel,omitempty"`
 	// Patches are config patches.
 	Patches []Patch `json:"patches,omitempty"`
 	// ObjectPatches become the Patches of the addon's cluster.Rendering.
@@ -67,21 +79,23 @@ type Patch struct {
 	Inline       string `json:"inline" text:"verbatim"`
 }
 
-// CloudValues are values for clusters on one cloud.
-type CloudValues struct {
-	Cloud  string `json:"cloud"`
-	Inline string `json:"inline" text:"verbatim"`
-}
+const fromCloud = "cloud"
 
 // Port is a rule of the nodes' firewall, for nodes and pods.
 type Port struct {
 	Name     string   `json:"name"`
 	Protocol string   `json:"protocol"`
 	Ports    []string `json:"ports"`
+	// ControlPlane limits it to control planes.
+	ControlPlane bool `json:"controlPlane,omitempty"`
 }
 
-// All returns all presets by name.
-func All() map[string]Preset {
+// All returns all presets by name. Callers must not change their lists.
+func All() map[string]Preset { return maps.Clone(all()) }
+
+var all = sync.OnceValue(read)
+
+func read() map[string]Preset {
 	entries, err := files.ReadDir(".")
 	if err != nil {
 		panic("preset: " + err.Error()) // the folder is in the program
@@ -104,7 +118,7 @@ func All() map[string]Preset {
 // NeedsOf returns what an addon with the chart of a preset needs beside the spec; empty for others. A permanent addon only comes with
 // a new cluster, which has it.
 func NeedsOf(a cluster.Addon) string {
-	for _, p := range All() {
+	for _, p := range all() {
 		if p.Addon.Chart.Name == a.Chart.Name && !p.Addon.Permanent {
 			return strings.Join(p.needs(a.Rendered.Preset != ""), "; ")
 		}
@@ -112,8 +126,16 @@ func NeedsOf(a cluster.Addon) string {
 	return ""
 }
 
-// AllNeeds returns the other presets that a preset needs, and what has to exist beside the spec.
-func (p Preset) AllNeeds() []string { return append(slices.Clone(p.With), p.needs(true)...) }
+// WithOn returns the other presets that a preset needs on a cloud.
+func (p Preset) WithOn(cloud string) []string {
+	if slices.Contains(p.WithoutOn, cloud) {
+		return nil
+	}
+	return slices.Clone(p.With)
+}
+
+// AllNeeds returns those, and what has to exist beside the spec. The cloud may be empty.
+func (p Preset) AllNeeds(cloud string) []string { return append(p.WithOn(cloud), p.needs(true)...) }
 
 // needs are the role of a preset, unless the worker gives it that, and its Needs.
 func (p Preset) needs(given bool) []string {
@@ -132,7 +154,7 @@ func Policies(a cluster.Addon) []string {
 	if a.Rendered.Preset == "" {
 		return nil
 	}
-	return All()[a.Rendered.Preset].Policies
+	return all()[a.Rendered.Preset].Policies
 }
 
 // Controller returns the container of an addon that needs a role; empty unless the addon came from such a preset.
@@ -140,56 +162,55 @@ func Controller(a cluster.Addon) string {
 	if a.Rendered.Preset == "" {
 		return ""
 	}
-	return All()[a.Rendered.Preset].Controller
+	return all()[a.Rendered.Preset].Controller
 }
 
-// Expand replaces the presets of a spec by their settings, for the config contract of the cluster. Fields of the spec
-// override those of a preset, and its values win over those of the preset. It returns problems of fields of the spec.
-func Expand(c *cluster.Cluster, contract string) input.Problems {
-	var out input.Problems
-	if !slices.ContainsFunc(c.Spec.Addons, func(a cluster.Addon) bool { return a.Preset != "" }) {
-		return nil
-	}
-	all, used := All(), map[string]bool{}
-	for _, a := range c.Spec.Addons {
-		used[a.Preset] = true
-	}
-	for i := range c.Spec.Addons {
-		a := &c.Spec.Addons[i]
-		p, ok := all[a.Preset]
-		field := fmt.Sprintf("spec.addons[%d].preset", i)
+// Expand replaces the presets of a spec by their settings. Fields of the spec override those of a preset, and its values win over those of
+// the preset. It returns problems of fields of the spec.
+func Expand(c *cluster.Cluster, known Context) (out input.Problems) {
+	f := facts{Context: known, c: c, written: slices.Clone(c.Spec.Addons)}
+	for i, a := range f.written {
+		p, ok := all()[a.Preset]
+		field := fmt.Sprintf("spec.addons[%d]", i)
 		if a.Preset == "" || a.Rendered.From != "" { // a published spec has the settings already
 			continue
 		}
 		if !ok {
 			text := fmt.Sprintf("does not exist; %s shows all", remedy.ListPresets())
-			if meant := decode.Closest(a.Preset, all); meant != "" {
+			if meant := decode.Closest(a.Preset, all()); meant != "" {
 				text = "does not exist; did you mean " + meant + "?"
 			}
-			out.Add(field, "%s", text)
+			out.Add(field+".preset", "%s", text)
 			continue
 		}
 		if cloud := c.Spec.Cloud.Provider; len(p.Clouds) > 0 && !slices.Contains(p.Clouds, cloud) {
-			out.Add(field, "is for clusters on %s, not on %s", strings.Join(p.Clouds, " and "), cloud)
+			out.Add(field+".preset", "is for clusters on %s, not on %s", strings.Join(p.Clouds, " and "), cloud)
 		}
-		for _, other := range p.With {
-			if !used[other] {
-				out.Add(field, "needs the preset %s, too", other)
+		for _, other := range p.WithOn(c.Spec.Cloud.Provider) {
+			if !slices.ContainsFunc(f.written, func(o cluster.Addon) bool { return o.Preset == other || o.Rendered.Preset == other }) {
+				out.Add(field+".preset", "needs the preset %s, too", other)
 			}
 		}
-		p.into(c, a, contract)
+		if IsBuiltIn(p.Addon.Chart) && slices.ContainsFunc(f.written[:i], func(o cluster.Addon) bool { return o.Preset == a.Preset }) {
+			out.Add(field+".preset", "is listed twice, and a cluster has room for one")
+		}
+		if p.Objects != "" && len(a.Addresses) == 0 {
+			out.Add(field+".addresses", "is required: unused addresses of the machines' network, such as [192.168.1.240-192.168.1.250]")
+		}
+		f.preset, f.addon = p, a
+		f.expand(i)
 	}
 	return out
 }
 
-// into sets what an addon does not set itself, and adds the patches of the preset to the spec.
-func (p Preset) into(c *cluster.Cluster, a *cluster.Addon, contract string) {
-	names := strings.NewReplacer("CLUSTER_NAME", c.Metadata.Name, "NODE_NETWORK", c.Spec.Network.PrivateCIDR(),
-		"POD_NETWORK", cmp.Or(c.Spec.Network.PodCIDR, cluster.DefaultPodCIDR), "NODE_ADDRESSES", nodeAddresses(c.Spec.Network),
-		"CONTROLLER_REPLICAS", strconv.Itoa(min(2, c.Spec.ControlPlane.Replicas)))
+// expand sets what an addon does not set itself, and gives the nodes what the preset needs of them.
+func (f facts) expand(i int) {
+	p, a := f.preset, &f.c.Spec.Addons[i]
 	a.Name, a.Permanent = cmp.Or(a.Name, p.Addon.Name, p.Name), a.Permanent || p.Addon.Permanent
 	a.Namespace = cmp.Or(a.Namespace, p.Addon.Namespace)
-	if a.Chart.File == "" {
+	if a.Chart == (cluster.Chart{}) && IsBuiltIn(p.Addon.Chart) {
+		a.Chart.File = p.Addon.Chart.File
+	} else if a.Chart.File == "" {
 		own := a.Chart
 		a.Chart.Repository, a.Chart.Name = cmp.Or(own.Repository, p.Addon.Chart.Repository), cmp.Or(own.Name, p.Addon.Chart.Name)
 		a.Chart.Version = cmp.Or(own.Version, p.Addon.Chart.Version)
@@ -197,44 +218,29 @@ func (p Preset) into(c *cluster.Cluster, a *cluster.Addon, contract string) {
 			a.Chart.SHA256 = cmp.Or(own.SHA256, p.Addon.Chart.SHA256)
 		}
 	}
-	labels := maps.Clone(p.Addon.NamespaceLabels)
-	if labels == nil {
-		labels = map[string]string{}
+	for key, value := range p.Addon.NamespaceLabels {
+		a.NamespaceLabels = withLabel(a.NamespaceLabels, key, value)
 	}
-	maps.Copy(labels, a.NamespaceLabels)
-	if a.NamespaceLabels = labels; len(labels) == 0 {
-		a.NamespaceLabels = nil
+	if f.fill(p.Privileged) == "true" {
+		a.NamespaceLabels = withLabel(a.NamespaceLabels, "pod-security.kubernetes.io/enforce", "privileged")
 	}
 	var values []cluster.Source
-	for _, v := range p.Addon.Values {
-		values = append(values, cluster.Source{Inline: names.Replace(v.Inline)})
-	}
-	for _, v := range p.CloudValues {
-		if v.Cloud == c.Spec.Cloud.Provider {
-			values = append(values, cluster.Source{Inline: names.Replace(v.Inline)})
+	for _, v := range p.Addon.Values { // each cluster has as many, by which they are told from its own
+		text := f.fill(v.Inline)
+		if strings.TrimSpace(text) == "" {
+			text = "{}\n"
 		}
+		values = append(values, cluster.Source{Inline: text})
 	}
 	a.Values, a.Preset, a.Rendered.Preset, a.Rendered.Patches = append(values, a.Values...), "", p.Name, p.ObjectPatches
-	for _, patch := range p.Patches {
-		list := &c.Spec.Talos.Patches
-		if patch.ControlPlane {
-			list = &c.Spec.ControlPlane.Patches
-		}
-		if patch.Contract == "" || patch.Contract == contract {
-			*list = append(*list, cluster.Source{Inline: names.Replace(patch.Inline)})
-		}
+	f.addPatches()
+	f.addExtensions()
+	f.addVolume()
+	if p.Objects != "" {
+		a.Addresses = nil
+		f.c.Spec.Addons = append(f.c.Spec.Addons, cluster.Addon{
+			Name: a.Name + "-addresses", Namespace: a.Namespace, NamespaceLabels: a.NamespaceLabels, Chart: cluster.Chart{File: builtIn + "objects"},
+			Values: []cluster.Source{{Inline: "objects:\n" + f.fill(p.Objects)}}, Rendered: cluster.Rendering{Preset: p.Name},
+		})
 	}
-	for _, port := range p.Ports {
-		c.Spec.Talos.Patches = append(c.Spec.Talos.Patches, cluster.Source{Inline: names.Replace(port.rule())})
-	}
-}
-
-// rule is the config document that opens a port. A pod calls its own node from its own address, and others from that of its node.
-func (p Port) rule() string {
-	return fmt.Sprintf(`apiVersion: v1alpha1
-kind: NetworkRuleConfig
-name: %s
-portSelector: {ports: [%s], protocol: %s}
-ingress: [{subnet: NODE_NETWORK}, {subnet: POD_NETWORK}]
-`, p.Name, strings.Join(p.Ports, ", "), p.Protocol)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/model/cluster/validate"
 )
 
@@ -21,18 +21,20 @@ func testCluster(addons ...cluster.Addon) cluster.Cluster {
 	return c
 }
 
-// Every preset is complete, and leaves no placeholder.
+// Every preset is complete, and its templates give YAML.
 func TestPresets(t *testing.T) {
-	placeholder := regexp.MustCompile(`[A-Z]+_[A-Z]+_?`)
 	for name, p := range All() {
 		c := testCluster(cluster.Addon{Preset: name})
+		if p.Objects != "" {
+			c.Spec.Addons[0].Addresses = []string{"10.200.0.240/29"}
+		}
 		if len(p.Clouds) > 0 {
 			c.Spec.Cloud.Provider = p.Clouds[0]
 		}
 		for _, other := range p.With {
 			c.Spec.Addons = append(c.Spec.Addons, cluster.Addon{Preset: other})
 		}
-		if problems := Expand(&c, "v1.14"); len(problems) > 0 || p.Summary == "" {
+		if problems := Expand(&c, Context{Contract: "v1.14"}); len(problems) > 0 || p.Summary == "" {
 			t.Errorf("%s: %v, summary %q", name, problems, p.Summary)
 		}
 		for _, problem := range validate.Cluster(c) {
@@ -41,10 +43,8 @@ func TestPresets(t *testing.T) {
 			}
 		}
 		for _, s := range c.Sources() {
-			for _, word := range placeholder.FindAllString(s.Source.Inline, -1) {
-				if first, _, _ := strings.Cut(word, "_"); slices.Contains([]string{"CLUSTER", "NODE", "POD", "CONTROLLER"}, first) {
-					t.Errorf("%s: %s has %s", name, s.Field, word)
-				}
+			if _, ok := decode.ContentDigest([]byte(s.Source.Inline)); !ok {
+				t.Errorf("%s: %s is not YAML:\n%s", name, s.Field, s.Source.Inline)
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func TestExpand(t *testing.T) {
 	c := testCluster(cluster.Addon{
 		Preset: "kubelet-csr-approver", Name: "approver", Chart: cluster.Chart{Repository: "https://mirror.example.com/charts"}, Values: []cluster.Source{own},
 	})
-	if problems := Expand(&c, "v1.13"); len(problems) > 0 {
+	if problems := Expand(&c, Context{Contract: "v1.13"}); len(problems) > 0 {
 		t.Fatal(problems)
 	}
 	got := c.Spec.Addons[0]
@@ -90,7 +90,7 @@ func TestExpand(t *testing.T) {
 			Repository: "https://mirror.example.com/charts", Name: "kubelet-csr-approver", Version: got.Chart.Version, SHA256: got.Chart.SHA256,
 		},
 		Values: []cluster.Source{
-			{Inline: "providerRegex: ^demo-\nbypassDnsResolution: true\n"}, {Inline: "providerIpPrefixes: [" + nodeAddresses(c.Spec.Network) + "]\n"}, own,
+			{Inline: "bypassDnsResolution: true\nproviderRegex: ^demo-\n"}, {Inline: "providerIpPrefixes: [" + nodeAddresses(c.Spec.Network) + "]\n"}, own,
 		},
 		Rendered: cluster.Rendering{Preset: "kubelet-csr-approver"},
 	}
@@ -103,11 +103,11 @@ func TestExpand(t *testing.T) {
 func TestExpandForCloud(t *testing.T) {
 	c := testCluster(cluster.Addon{Preset: "kubelet-csr-approver", Values: []cluster.Source{{File: "values.yaml"}}})
 	c.Spec.Cloud.Provider = "aws"
-	if problems := Expand(&c, "v1.13"); len(problems) > 0 {
+	if problems := Expand(&c, Context{Contract: "v1.13"}); len(problems) > 0 {
 		t.Fatal(problems)
 	}
 	got := c.Spec.Addons[0].Values
-	if len(got) != 4 || !strings.Contains(got[2].Inline, "providerRegex: ^(demo|") || got[3].File == "" {
+	if len(got) != 3 || !strings.Contains(got[0].Inline, "providerRegex: ^(demo|") || got[2].File == "" {
 		t.Errorf("%+v", got)
 	}
 }
@@ -116,7 +116,7 @@ func TestExpandForCloud(t *testing.T) {
 func TestPolicies(t *testing.T) {
 	c := testCluster(cluster.Addon{Preset: "aws-ebs-csi-driver"})
 	c.Spec.Cloud.Provider = "aws"
-	if problems := Expand(&c, "v1.13"); len(problems) > 0 {
+	if problems := Expand(&c, Context{Contract: "v1.13"}); len(problems) > 0 {
 		t.Fatal(problems)
 	}
 	const want = "service-role/AmazonEBSCSIDriverPolicy"
@@ -149,7 +149,7 @@ func TestExpandRefuses(t *testing.T) {
 		"aws-ebs-csi-driver": "is for clusters on aws, not on cloudscale",
 	} {
 		c := testCluster(cluster.Addon{Preset: name})
-		problems := Expand(&c, "v1.14")
+		problems := Expand(&c, Context{Contract: "v1.14"})
 		if len(problems) != 1 || problems[0].Field != "spec.addons[0].preset" || !strings.Contains(problems[0].Reason, want) {
 			t.Errorf("%s: %v, want %q", name, problems, want)
 		}

@@ -16,7 +16,7 @@ import (
 func valueOf(t *testing.T, c cluster.Cluster, preset, path string) any {
 	t.Helper()
 	c.Spec.Addons = []cluster.Addon{{Preset: preset}}
-	if problems := Expand(&c, "v1.14"); len(problems) > 0 {
+	if problems := Expand(&c, Context{Contract: "v1.14"}); len(problems) > 0 {
 		t.Fatal(problems)
 	}
 	var out any

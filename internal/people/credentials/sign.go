@@ -112,7 +112,7 @@ func (s Signer) Kubernetes(ctx context.Context, ref cluster.Ref, p Person, reque
 	if err := requireBindings(ctx, s.Store, rec); err != nil {
 		return Certificate{}, err
 	}
-	return certificateOf(rec, cluster.KubernetesCA, p, signed, access.Now, []string{rec.Endpoint}), nil
+	return certificateOf(rec, cluster.KubernetesCA, p, signed, access.Now, []string{cluster.EndpointForPeople(rec)}), nil
 }
 
 // Talos is Kubernetes for the machine API. It needs no bindings, so it also serves a cluster whose Kubernetes has never worked.

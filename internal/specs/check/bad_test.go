@@ -321,7 +321,7 @@ func TestBadSpecs(t *testing.T) {
 		{
 			name: "image and extensions of a group", edit: []string{"    max: 4\n", "    max: 4\n    image: custom:talos\n    extensions: [gvisor]\n"},
 			want: input.Problems{
-				problem("spec.nodeGroups[1].image", "cannot be combined with schematic or extensions; give one of them"),
+				problem("spec.nodeGroups[1].image", "cannot be combined with schematic, extensions or kernelArgs; give one of them"),
 				problem("spec.nodeGroups[1].extensions[0]", "must have the form owner/name, for example siderolabs/intel-ucode"),
 			},
 		},

@@ -31,6 +31,9 @@ func reviewContents(c cluster.Cluster, opt Options) validate.Review {
 		if body := opt.Bodies[s.Field]; !isPatch && len(body) <= MaxBody && !s.Archive {
 			docs, _ = documents(body) // checkBodies reports the error
 		}
+		if isPatch {
+			out.ProblemsIfNew = append(out.ProblemsIfNew, referencesOfPatch(s.Field, opt.Bodies[s.Field], c.Spec.Talos)...)
+		}
 		for _, d := range docs {
 			out.Add(placeholders(s.Field, d, isPatch))
 			if isPatch {
@@ -38,6 +41,10 @@ func reviewContents(c cluster.Cluster, opt Options) validate.Review {
 			}
 		}
 		controller = controller || isPatch && s.Role != cluster.RoleWorker && (docs == nil || slices.ContainsFunc(docs, bringsManifests))
+	}
+	out.ProblemsIfNew = append(out.ProblemsIfNew, ciliumWithHostDNS(c.Spec, opt.Bodies, patches)...)
+	if _, atHand := opt.Bodies[cluster.PoolField]; atHand || !c.Spec.Cloud.HasPool() {
+		out.ProblemsIfNew = append(out.ProblemsIfNew, missingServiceConfigs(c.Spec, opt.machines, patches)...)
 	}
 	if k, _ := catalog.In(opt.clouds(), c.Spec.Cloud.Provider); k.NeedsController && !controller && c.Spec.CloudControllerManager != cluster.ControllerNone {
 		out.ProblemsIfNew.Add("spec.manifests", needsController, k.Name)
@@ -90,7 +97,10 @@ var readByOthers = []string{"args", "command", "configFiles", "content", "conten
 // placeholders finds values that were meant to be replaced. In manifests and values, which often have templates of other
 // programs, it only warns of a value that is nothing else.
 func placeholders(field string, d *yaml.Node, isPatch bool) validate.Review {
-	const remedy = "write the value itself, since Ichor replaces no variables in files"
+	remedy := "write the value itself, since Ichor replaces no variables in files"
+	if isPatch {
+		remedy += "; for a secret, write a reference such as env:NAME"
+	}
 	var out validate.Review
 	var walk func(path string, n *yaml.Node)
 	walk = func(path string, n *yaml.Node) {

@@ -28,6 +28,8 @@ type movedSetting struct {
 	// note follows the advice. With noForm it is all that can be said.
 	note   string
 	noForm bool
+	// field is that of the spec which takes the place of a list with one IPv4 range.
+	field string
 	// always says that it holds for older contracts, too.
 	always bool
 }
@@ -70,8 +72,8 @@ var movedSettings = []movedSetting{
 	{path: "cluster.allowSchedulingOnMasters", kind: "KubeNodeConfig", convert: scheduling, note: ofControlPlanes},
 	{path: "cluster.network.cni.flannel", kind: "KubeFlannelCNIConfig", note: ofControlPlanes},
 	{path: "cluster.network.cni", kind: "KubeFlannelCNIConfig", to: "$patch", convert: cni},
-	{path: "cluster.network.podSubnets", kind: "KubeNetworkConfig", noForm: true, note: "is set by spec.network.podCIDR; write the range there"},
-	{path: "cluster.network.serviceSubnets", kind: "KubeNetworkConfig", noForm: true, note: "is set by spec.network.serviceCIDR; write the range there"},
+	{path: "cluster.network.podSubnets", kind: "KubeNetworkConfig", to: "podSubnets", field: "spec.network.podCIDR"},
+	{path: "cluster.network.serviceSubnets", kind: "KubeNetworkConfig", to: "serviceSubnets", field: "spec.network.serviceCIDR"},
 	{path: "cluster.network.dnsDomain", kind: "KubeNetworkConfig", to: "dnsDomain"},
 	{path: "cluster.proxy.disabled", kind: "KubeProxyConfig", to: "enabled", opposite: true, note: ofControlPlanes},
 	{path: "cluster.proxy.mode", kind: "KubeProxyConfig", to: "mode", note: ofControlPlanes},
@@ -138,10 +140,14 @@ func adviseForms(contract uint64, bodies map[string][]byte, refused input.Proble
 func takeMoved(contract uint64, d *yaml.Node, all []*yaml.Node) []string {
 	var newer advice
 	var older []string
+	var oidc []string
 	kind := textAt(d, "kind")
+	if contract >= splitContract && !slices.ContainsFunc(all, func(o *yaml.Node) bool { return deletes(o, "KubeAPIServerConfig") }) {
+		oidc = takeOIDCFlags(d)
+	}
 	for _, m := range movedSettings {
 		// Who deletes the document can use the older form.
-		deleted := slices.ContainsFunc(all, func(o *yaml.Node) bool { return textAt(o, "kind") == m.kind && textAt(o, "$patch") == "delete" })
+		deleted := slices.ContainsFunc(all, func(o *yaml.Node) bool { return deletes(o, m.kind) })
 		switch {
 		case kind == "" && (m.always || contract >= splitContract) && !deleted:
 			if value := take(d, strings.Split(m.path, ".")); value != nil {
@@ -156,7 +162,11 @@ func takeMoved(contract uint64, d *yaml.Node, all []*yaml.Node) []string {
 		return []string{fmt.Sprintf("document %s needs Talos v1.14 and the config contract v1.14, and a cluster keeps its contract; "+
 			"with v1.%d, %s", kind, contract, remedy.WriteOlderSettings(older...))}
 	}
-	return newer.texts()
+	return append(newer.texts(), oidc...)
+}
+
+func deletes(d *yaml.Node, kind string) bool {
+	return textAt(d, "kind") == kind && textAt(d, "$patch") == "delete"
 }
 
 // olderForm is the path for a value of the newer form, and the value if that has to be turned round.

@@ -36,6 +36,10 @@ func (all *advice) add(m movedSetting, value *yaml.Node) {
 		say(m.note)
 		return
 	}
+	if m.field != "" && (len(value.Content) == 0 || len(value.Content) == 1 && !strings.Contains(value.Content[0].Value, ":")) {
+		say("is set by " + m.field + "; write the range there")
+		return
+	}
 	if value.Decode(&content) != nil { // such as aliases in a circle
 		say("cannot be read; its settings belong in a document " + m.kind)
 		return

@@ -46,6 +46,8 @@ var olderForms = map[string][]string{
 	"cluster.allowSchedulingOnMasters":                {"BOOL"},
 	"cluster.network.cni.flannel":                     {"{kubeNetworkPoliciesEnabled: BOOL}, name: flannel"},
 	"cluster.network.cni":                             {"{name: flannel}", "{name: none}"},
+	"cluster.network.podSubnets":                      {"[10.244.0.0/16, 'fd00:10:244::/56'], serviceSubnets: [10.96.0.0/12, 'fd00:10:96::/112']"},
+	"cluster.network.serviceSubnets":                  {"[10.96.0.0/12, 'fd00:20:96::/112'], podSubnets: [10.244.0.0/16, 'fd00:20:244::/56']"},
 	"cluster.network.dnsDomain":                       {"a.test"},
 	"cluster.proxy.disabled":                          {"BOOL"},
 	"cluster.proxy.mode":                              {"iptables"},
@@ -86,6 +88,7 @@ func settingsOf(c config.Provider) []string {
 	}
 	proxy, dns := c.K8sProxyConfig(), c.K8sCoreDNSConfig()
 	add("network", c.K8sNetworkConfig().DNSDomain(), proxy.Enabled(), cmp.Or(proxy.Mode(), "nftables"), proxy.ExtraArgs(), dns.Enabled(), dns.Image())
+	add("ranges", c.K8sNetworkConfig().PodCIDRs(), c.K8sNetworkConfig().ServiceCIDRs())
 	for _, d := range c.DiscoveryServiceConfigs() {
 		add("discovery", d.Endpoint())
 	}

@@ -20,6 +20,9 @@ func references(s cluster.Spec) []reference {
 		from, _ := k.CloudCredentials()
 		out = append(out, reference{at("spec.secrets", i) + ".from", from})
 	}
+	for i, ref := range s.Talos.References {
+		out = append(out, reference{at("spec.talos.references", i), ref})
+	}
 	for i, r := range s.Notify {
 		out = append(out, reference{at("spec.notify", i) + ".url", r.URL}, reference{at("spec.notify", i) + ".key", r.Key})
 	}
@@ -45,9 +48,12 @@ func ReferenceAt(s cluster.Spec, field string) string {
 }
 
 // UsableReference reports whether a reference to a secret has no problem, also for a new cluster.
-func UsableReference(ref string) bool {
+func UsableReference(ref string) bool { return ReferenceProblem(ref) == "" }
+
+// ReferenceProblem says why a reference is not usable, without repeating it.
+func ReferenceProblem(ref string) string {
 	problem, ifNew := reviewReference(secrets.Ref(ref))
-	return problem+ifNew == ""
+	return problem + ifNew
 }
 
 // reviewReference says what is wrong with a reference. ifNew is what earlier releases have accepted, and so may be in a record.
@@ -61,6 +67,8 @@ func reviewReference(r secrets.Ref) (problem, ifNew string) {
 		return "", "must begin with store:secrets/, the only part of the store that references may name"
 	case r.Scheme() == "file" && !strings.HasPrefix(r.Path(), "/"):
 		return "", "must have an absolute path, such as file:/home/NAME/token: the worker reads the file, and does not expand ~ or relative paths"
+	case r.Scheme() == "env" && strings.HasPrefix(r.Path(), "$"):
+		return "", "names a variable with a $; write its name alone: env:NAME"
 	case r.Scheme() == "env" && strings.Contains(r.Path(), "://"):
 		return "", "has a URL in place of the variable's name (it is not repeated here); write env:NAME, without a $"
 	}

@@ -78,6 +78,12 @@ func renderable(c cluster.Cluster, known input.Problems) cluster.Cluster {
 	if known.Has("spec.network.podCIDR") || known.Has("spec.network.serviceCIDR") {
 		n.PodCIDR, n.ServiceCIDR = "", ""
 	}
+	if known.Has("spec.network.ports") {
+		n.Ports = nil
+	}
+	if known.Has("spec.endpoint.dnsName") {
+		c.Spec.Endpoint.DNSName = ""
+	}
 	if known.Has("spec.controlPlane.labels") {
 		c.Spec.ControlPlane.Labels = nil
 	}
@@ -86,6 +92,12 @@ func renderable(c cluster.Cluster, known input.Problems) cluster.Cluster {
 		g, field := &c.Spec.NodeGroups[i], at("spec.nodeGroups", i)
 		if known.Has(field+".labels") || known.Has(field+".taints") {
 			g.Labels, g.Taints = nil, nil
+		}
+		if known.Has(field + ".dataDisks") {
+			g.DataDisks = nil
+		}
+		if known.Has(field + ".ports") {
+			g.Ports = nil
 		}
 		if known.Has(field + ".name") {
 			g.Name = field

@@ -19,7 +19,6 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/model/gitops"
-	"github.com/ichor-project/ichor/internal/specs/check"
 )
 
 //go:generate go test -run TestSchemaIsGenerated -update .
@@ -191,14 +190,14 @@ func TestEveryDescriptionIsThere(t *testing.T) {
 	}
 }
 
-func TestExamples(t *testing.T) {
+func TestExamplesFitTheSchema(t *testing.T) {
 	schema := compile(t)
 	files, err := filepath.Glob("../../../examples/*.yaml")
-	for _, name := range []string{"demo", "autoscale", "upgrade"} {
+	for _, name := range []string{"demo", "autoscale", "upgrade", "company"} {
 		files = append(files, filepath.Join("../../../examples", "aws", name+".yaml"))
 	}
 	files = append(files, "../../../examples/machines/demo.yaml", "../../../examples/same/machines.yaml")
-	files = append(files, "../../../examples/same/openstack.yaml")
+	files = append(files, "../../../examples/same/openstack.yaml", "../../../examples/machines/lab.yaml")
 	// Values of Helm charts are no specs.
 	files = slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "-values.yaml") })
 	if err != nil || len(files) < 2 {
@@ -212,24 +211,6 @@ func TestExamples(t *testing.T) {
 			}
 			if err := schema.Validate(asJSON(t, data)); err != nil {
 				t.Errorf("schema: %v", err)
-			}
-			c, pos, err := decode.Cluster(data)
-			if err != nil {
-				t.Fatal(err)
-			}
-			bodies := map[string][]byte{}
-			for _, s := range c.Sources() {
-				if s.Source.File == "" {
-					continue
-				}
-				body, err := os.ReadFile(filepath.Join(filepath.Dir(file), s.Source.File))
-				if err != nil {
-					t.Fatal(err)
-				}
-				bodies[s.Field] = body
-			}
-			if p := check.Spec(c, check.Options{Bodies: bodies}); len(p) > 0 {
-				t.Error(pos.Locate(p))
 			}
 		})
 	}

@@ -29,6 +29,10 @@ func Warnings(s cluster.Spec) []plan.Refusal {
 		if len(zones) == 0 {
 			zones = []string{cmp.Or(g.Zone, s.Cloud.Zone)}
 		}
+		if own, _ := s.Updates.Of(g.Name); len(g.DataDisks) > 0 && !own.DeleteLocalVolumes {
+			warn(field+".dataDisks", "no scale-down deletes a machine with such disks, so the group only grows; if their data may be lost, add "+
+				"{group: "+g.Name+", deleteLocalVolumes: true} to spec.updates.groups")
+		}
 		if len(zones) > 1 {
 			warn(field+".zones", "the autoscaler cannot choose the zone of a machine, so a pod that needs one zone, as with a volume, may stay pending; "+
 				"make a group for each zone")

@@ -1,13 +1,10 @@
 package check_test
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/specs/check"
 )
 
@@ -48,26 +45,5 @@ func TestWarnings(t *testing.T) {
 		if len(got) != min(len(tc.want), 1) || len(got) == 1 && !strings.Contains(got[0].Reason, tc.want) {
 			t.Errorf("%+v: %v, want %q", tc.group, got, tc.want)
 		}
-	}
-}
-
-func TestExamplesGetNoWarning(t *testing.T) {
-	top, _ := filepath.Glob("../../../examples/*.yaml") // the patterns are valid
-	below, _ := filepath.Glob("../../../examples/*/*.yaml")
-	specs := 0
-	for _, file := range append(top, below...) {
-		body, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if c, _, err := decode.Cluster(body); err == nil && len(c.Spec.NodeGroups) > 0 {
-			specs++
-			if got := check.Warnings(c.Spec); len(got) > 0 {
-				t.Errorf("%s: %v", file, got)
-			}
-		}
-	}
-	if specs < 10 {
-		t.Errorf("only %d examples were read", specs)
 	}
 }

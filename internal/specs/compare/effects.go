@@ -125,7 +125,7 @@ var pathRules = []pathRule{
 	},
 	{
 		Effect: live.ConfigNewMachine, Removable: true, Why: "machines boot an image that is installed already",
-		Instead: "remove it, and put kernel arguments and extensions into spec.talos.schematic",
+		Instead: "remove it, and use kernelArgs and extensions of spec.talos",
 		paths: `machine.install.disk machine.install.diskSelector machine.install.extensions machine.install.extraKernelArgs
 		UnattendedInstallConfig.provisioning`,
 	},

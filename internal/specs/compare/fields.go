@@ -159,7 +159,7 @@ func same(a, b value) bool {
 // environments, contents of files and manifests, URLs that carry credentials, and
 // everything that is longer than a setting.
 var (
-	secretName = regexp.MustCompile(`(?i)secret|token|passw|passphrase|shared_?key|credential|private|(^|[.\]])auth([.\[]|$)|\benv\b|environment|variables|content|inline_?manifest|[.\]]data\b|headers?`)
+	secretName = regexp.MustCompile(`(?i)secret|token|RegistryAuth|clientIdentity|apiUrl|passw|passphrase|shared_?key|credential|private|(^|[.\]])auth([.\[]|$)|\benv\b|environment|variables|content|inline_?manifest|[.\]]data\b|headers?`)
 	secretURL  = regexp.MustCompile(`://[^/\s]*@|[?&][^=\s]*=`)
 )
 

@@ -194,6 +194,7 @@ func (k *patchCheck) render(ctx context.Context, role cluster.Role, g groupChang
 		return none, nil, err
 	}
 	req.Spec.NodeGroups, req.Spec.ControlPlane = k.want.NodeGroups, k.want.ControlPlane
+	req.Spec.Talos.References, req.Spec.Kubernetes.OIDC = slices.Concat(k.rec.Spec.Talos.References, k.want.Talos.References), k.want.Kubernetes.OIDC
 	has, _ := cluster.ParseVersion(req.Pinned.TalosVersion)
 	if gets, _ := cluster.ParseVersion(k.want.Talos.Version); gets.Minor > has.Minor { // it knows more kinds of documents
 		req.Pinned.TalosVersion = k.want.Talos.Version

@@ -275,7 +275,7 @@ func TestAdviceForSettingsOfTheInstaller(t *testing.T) {
 	want := rec.Spec
 	want.Talos.Patches = sourcesOf("machine: {install: {extraKernelArgs: [a], grubUseUKICmdline: false}}")
 	groups, err := Patches(t.Context(), rec, want, from)
-	if got := fmt.Sprint(live.RefusedConfigs(groups)); err != nil || !strings.Contains(got, "spec.talos.schematic") {
+	if got := fmt.Sprint(live.RefusedConfigs(groups)); err != nil || !strings.Contains(got, "kernelArgs and extensions of spec.talos") {
 		t.Errorf("%s, %v", got, err)
 	}
 }

@@ -208,10 +208,8 @@ func steps(a, b cluster.Spec, kinds []string) []step {
 		})
 	add("spec.kubernetes", func(s *cluster.Spec) any { return s.Kubernetes },
 		func(to *cluster.Spec, from cluster.Spec) { to.Kubernetes = from.Kubernetes })
-	add("spec.talos.extensions", func(s *cluster.Spec) any { return append([]string{s.Talos.Schematic}, s.Talos.Extensions...) },
-		func(to *cluster.Spec, from cluster.Spec) {
-			to.Talos.Schematic, to.Talos.Extensions = from.Talos.Schematic, from.Talos.Extensions
-		})
+	add("spec.talos.extensions", func(s *cluster.Spec) any { return s.Talos.Contents() },
+		func(to *cluster.Spec, from cluster.Spec) { to.Talos = to.Talos.WithImageOf(from.Talos) })
 	add("spec.talos.patches", func(s *cluster.Spec) any { return s.Talos.Patches },
 		func(to *cluster.Spec, from cluster.Spec) { to.Talos.Patches = from.Talos.Patches })
 	add("spec.network.cidr", func(s *cluster.Spec) any { return s.Network.PrivateCIDR() },
@@ -224,6 +222,8 @@ func steps(a, b cluster.Spec, kinds []string) []step {
 		func(to *cluster.Spec, from cluster.Spec) { to.Network.ServiceCIDR = from.Network.ServiceCIDR })
 	add("spec.network.adminCIDRs", func(s *cluster.Spec) any { return s.Network.AdminCIDRs },
 		func(to *cluster.Spec, from cluster.Spec) { to.Network.AdminCIDRs = from.Network.AdminCIDRs })
+	add("spec.network.ports", func(s *cluster.Spec) any { return s.Network.Ports },
+		func(to *cluster.Spec, from cluster.Spec) { to.Network.Ports = from.Network.Ports })
 	add("spec.endpoint", func(s *cluster.Spec) any { return s.Endpoint },
 		func(to *cluster.Spec, from cluster.Spec) { to.Endpoint = from.Endpoint })
 	add("spec.datastore", func(s *cluster.Spec) any { return s.Datastore },
@@ -257,10 +257,12 @@ func groupSteps(a, b cluster.Spec, name string) []step {
 			out = append(out, step{element("spec.nodeGroups", name) + "." + field, func(to *cluster.Spec, from cluster.Spec) { move(group(to), group(&from)) }})
 		}
 	}
-	add("extensions", func(g *cluster.NodeGroup) any { return append([]string{g.Schematic, g.Image}, g.Extensions...) },
+	add("extensions", func(g *cluster.NodeGroup) any { return append(g.Talos().Contents(), g.Image) },
 		func(to, from *cluster.NodeGroup) {
-			to.Schematic, to.Extensions, to.Image = from.Schematic, from.Extensions, from.Image
+			*to = to.WithTalos(from.Talos())
+			to.Image = from.Image
 		})
+	add("ports", func(g *cluster.NodeGroup) any { return g.Ports }, func(to, from *cluster.NodeGroup) { to.Ports = from.Ports })
 	add("labels", func(g *cluster.NodeGroup) any { return g.Labels }, func(to, from *cluster.NodeGroup) { to.Labels = from.Labels })
 	add("taints", func(g *cluster.NodeGroup) any { return g.Taints }, func(to, from *cluster.NodeGroup) { to.Taints = from.Taints })
 	add("patches", func(g *cluster.NodeGroup) any { return g.Patches }, func(to, from *cluster.NodeGroup) { to.Patches = from.Patches })

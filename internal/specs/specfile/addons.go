@@ -34,22 +34,6 @@ const (
 	archiveField = ".rendered.archive"
 )
 
-// expandPresets replaces the presets of a spec by their settings. The positions follow the file's values, which come after a preset's.
-func expandPresets(ctx context.Context, r Reader, c *cluster.Cluster, pos input.Positions) input.Problems {
-	if !slices.ContainsFunc(c.Spec.Addons, func(a cluster.Addon) bool { return a.Preset != "" }) {
-		return nil
-	}
-	has, _ := r.existing(ctx, c.Metadata.Name) // rendering reports a store that cannot be read
-	written := slices.Clone(c.Spec.Addons)
-	problems := preset.Expand(c, cmp.Or(c.Spec.Talos.Contract, has.Spec.Talos.Contract, cluster.MinorOf(c.Spec.Talos.Version)))
-	for i, a := range c.Spec.Addons {
-		if own := len(written[i].Values); own > 0 && len(a.Values) > own {
-			pos.Shift(fmt.Sprintf("spec.addons[%d].values", i), len(a.Values)-own)
-		}
-	}
-	return problems
-}
-
 // addons pins the charts of the addons whose fields are valid, and checks those that change by rendering them.
 func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string) bool) (out input.Problems) {
 	if len(l.Cluster.Spec.Addons) == 0 || invalid("spec.kubernetes.version") || invalid("metadata.name") {
@@ -115,6 +99,9 @@ func (r Reader) liveRecord(ctx context.Context, name string) (none cluster.Recor
 // If it is rendered, rendered gets its objects.
 func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record, rendered map[int][]byte) error {
 	a, field := &l.Cluster.Spec.Addons[i], fmt.Sprintf("spec.addons[%d]", i)
+	if preset.IsBuiltIn(a.Chart) && a.Rendered.Preset == "" {
+		return fault.New(fault.Invalid, opChart, "%s works only with its preset; name that instead", a.Chart.File)
+	}
 	was, _ := rec.Spec.Addon(a.Name)
 	values, err := r.documents(ctx, l.Documents, field+".values", a.Values)
 	had, hadErr := r.documents(ctx, nil, "", was.Values)
@@ -217,7 +204,9 @@ func isOfPreset(c cluster.Chart) bool {
 
 // fetchChart reads an archive from a file, or downloads it.
 func (r Reader) fetchChart(ctx context.Context, c cluster.Chart) ([]byte, error) {
-	if c.File != "" {
+	if preset.IsBuiltIn(c) {
+		return preset.Archive(c)
+	} else if c.File != "" {
 		return r.Charts.Fetch(ctx, c, r.Files, nil)
 	}
 	c.SHA256 = "" // each spec checks its own

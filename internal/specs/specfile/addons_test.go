@@ -209,7 +209,7 @@ func TestPresets(t *testing.T) {
 	f := &fixture{fakeCharts: &fakeCharts{archives: map[string]string{}}, documents: map[string][]byte{}}
 	chart := ", chart: {sha256: " + cluster.Digest(nil) + "}}"
 	l, err := f.read(t, "v1.36.3", "[{preset: cilium"+chart+", {preset: kubelet-csr-approver"+chart+", {preset: metrics-server"+chart+"]")
-	if err != nil || len(l.Cluster.Spec.Talos.Patches) != 5 || len(f.rendered) != 3 {
+	if err != nil || len(l.Cluster.Spec.Talos.Patches) != 6 || len(f.rendered) != 3 {
 		t.Errorf("%v, %d patches, %d rendered", err, len(l.Cluster.Spec.Talos.Patches), len(f.rendered))
 	}
 	if got := l.Cluster.Spec.Addons[2].Name; got != "metrics-server" {

@@ -28,7 +28,7 @@ func (r Reader) defaults(ctx context.Context, c *cluster.Cluster, written input.
 		return fmt.Errorf("read the cluster's record for the defaults of its spec: %w", err)
 	}
 	credentials, cidr := cmp.Or(has.Spec.Cloud.Credentials, k.Defaults.Credentials), cmp.Or(has.Spec.Network.CIDR, k.Defaults.CIDR)
-	if hasCredentials || r.Policy != nil && !r.Policy.allowsReference(credentials) {
+	if hasCredentials {
 		credentials = ""
 	}
 	if hasCIDR {

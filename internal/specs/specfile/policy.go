@@ -23,17 +23,27 @@ type Policy struct {
 	// URLs are the beginnings of the URLs of documents and health gates, up to a slash. Redirects of documents have to
 	// begin like that, too. Documents need a digest, so that the spec decides about their content.
 	URLs []string
+	// Flag is the one with which References are given.
+	Flag string
 }
 
 // check returns a problem for each field that refers to something that the policy does not allow. It never
-// repeats the references, since people write secrets in their place.
-func (p *Policy) check(c cluster.Cluster) input.Problems {
+// repeats a written reference, since people write secrets in its place.
+func (p *Policy) check(c cluster.Cluster, written input.Positions) input.Problems {
 	if p == nil {
 		return nil
 	}
 	var out input.Problems
 	reference := func(field, ref string) { p.checkReference(field, ref, &out) }
-	reference("spec.cloud.credentials", c.Spec.Cloud.Credentials)
+	const account = "spec.cloud.credentials"
+	if _, own := written[account]; own {
+		reference(account, c.Spec.Cloud.Credentials)
+	} else if ref := c.Spec.Cloud.Credentials; ref != "" && !p.allowsReference(ref) {
+		out.Add(account, "is %s by default, which specs from here may not refer to; Ichor's administrator can allow it with %s %s", ref, p.Flag, ref)
+	}
+	for i, ref := range c.Spec.Talos.References {
+		reference(fmt.Sprintf("spec.talos.references[%d]", i), ref)
+	}
 	reference(cluster.KineURLField, c.Spec.Kine.URL)
 	reference(cluster.KineCAField, c.Spec.Kine.CA)
 	for i, s := range c.Spec.Secrets {
@@ -83,9 +93,11 @@ func (p *Policy) CheckGates(field string, gates []cluster.Gate) input.Problems {
 	return out
 }
 
+const notAllowed = "names a secret that specs from here may not refer to; Ichor's administrator can allow it"
+
 func (p *Policy) checkReference(field, ref string, out *input.Problems) {
 	if ref != "" && !p.allowsReference(ref) {
-		out.Add(field, "names a secret that specs from here may not refer to; Ichor's administrator can allow it")
+		out.Add(field, notAllowed)
 	}
 }
 
@@ -97,6 +109,14 @@ func (p *Policy) checkDocument(field string, s cluster.Source, out *input.Proble
 	case s.SHA256 == "":
 		out.Add(field, "needs sha256, the digest of the document behind the URL")
 	}
+}
+
+func (p *Policy) allowsDocument(s cluster.Source) bool {
+	var refused input.Problems
+	if p != nil {
+		p.checkDocument("", s, &refused)
+	}
+	return len(refused) == 0
 }
 
 func (p *Policy) checkChart(field string, a cluster.Addon, out *input.Problems) {

@@ -1,6 +1,7 @@
 package specfile
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
@@ -25,7 +26,7 @@ func (r Reader) review(ctx context.Context, l Loaded) (validate.Review, error) {
 		found.ProblemsIfNew = slices.DeleteFunc(found.ProblemsIfNew, func(p input.Problem) bool { return !slices.Contains(then.ProblemsIfNew, p) })
 	}
 	if !r.Running {
-		image, _ := storedReview{r}.etcdImage(ctx, l.Cluster, l.Documents) // without the store, the worker decides
+		image, _ := storedReview{r}.changes(ctx, l.Cluster, l.Documents) // without the store, the worker decides
 		found.ProblemsIfNew = append(found.ProblemsIfNew, image...)
 	}
 	return found, err
@@ -33,6 +34,16 @@ func (r Reader) review(ctx context.Context, l Loaded) (validate.Review, error) {
 
 // storedReview is the part of a review that reads what the store has of a cluster.
 type storedReview struct{ Reader }
+
+// changes finds what is wrong only as a change of the cluster.
+func (r storedReview) changes(ctx context.Context, c cluster.Cluster, documents map[string][]byte) (input.Problems, error) {
+	out, err := r.etcdImage(ctx, c, documents)
+	if err != nil || !check.HasOpaqueImage(c.Spec) {
+		return out, err
+	}
+	has, err := r.existing(ctx, c.Metadata.Name)
+	return append(out, check.DroppedExtensionSettings(has.Spec, c.Spec, documents)...), err
+}
 
 // etcdImage finds an image of etcd that cannot read the data of the cluster.
 func (r storedReview) etcdImage(ctx context.Context, c cluster.Cluster, documents map[string][]byte) (input.Problems, error) {
@@ -90,10 +101,10 @@ func (r Reader) reviewAlone(ctx context.Context, l Loaded) (validate.Review, err
 func (r Reader) NewProblems(ctx context.Context, c cluster.Cluster) (input.Problems, error) {
 	documents, err := storedReview{r}.storedToReview(ctx, c)
 	inSpec := slices.Concat(check.References(c.Spec, check.Options{}).ProblemsIfNew, check.GatesOf(c.Spec), check.OpenEndpoint(c.Spec))
-	if err != nil || len(documents)+len(inSpec) == 0 {
+	if err != nil || len(documents)+len(inSpec) == 0 && !check.NeedsServiceConfigs(c.Spec) && !check.HasOpaqueImage(c.Spec) {
 		return nil, err
 	}
-	image, err := storedReview{r}.etcdImage(ctx, c, documents)
+	image, err := storedReview{r}.changes(ctx, c, documents)
 	found := reviewWith(c, documents)
 	if err != nil || len(found.ProblemsIfNew) == 0 {
 		return image, err
@@ -106,7 +117,7 @@ func (r Reader) NewProblems(ctx context.Context, c cluster.Cluster) (input.Probl
 }
 
 // storedToReview returns the documents of a published spec that can have ProblemsIfNew by their fields, as far as the store has them
-// undamaged: its patches, its pool, files of other tools, and those with typos.
+// undamaged: its patches, its pool, Cilium's values for BPF, files of other tools, and those with typos.
 func (r storedReview) storedToReview(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for _, s := range c.Sources() {
@@ -117,7 +128,8 @@ func (r storedReview) storedToReview(ctx context.Context, c cluster.Cluster) (ma
 		if err != nil {
 			return nil, err
 		}
-		if body != nil && (hasPatches(s) || decode.ForeignFile(body) != "" || len(check.Typos(s, body).ProblemsIfNew) > 0) {
+		if body != nil && (hasPatches(s) || s.Chart && bytes.Contains(body, []byte("bpf")) ||
+			decode.ForeignFile(body) != "" || len(check.Typos(s, body).ProblemsIfNew) > 0) {
 			out[s.Field] = body
 		}
 	}

@@ -21,7 +21,7 @@ func TestEphemeralFitsBesideTalosPartitions(t *testing.T) {
 		"one MiB more":        {text: withVolume(workers, "minSize: 46996MiB"), refused: "take 4205 MiB"},
 		"control plane":       {text: withVolume(planes, "minSize: 48GiB"), refused: "take 4205 MiB"},
 		"the system disk":     {text: withVolume(workers, "minSize: 48GiB, diskSelector: {match: system_disk}"), refused: "take 4205 MiB"},
-		"another disk":        {text: withVolume(workers, "minSize: 80GiB, diskSelector: {match: '!system_disk'}"), warned: "needs a second disk"},
+		"another disk":        {text: withVolume(workers, "minSize: 80GiB, diskSelector: {match: '!system_disk'}"), refused: "raise diskGiB"},
 		"schematic, perhaps":  {text: schematic(withVolume(workers, "minSize: 47GiB")), warned: "single boot loader"},
 		"schematic, never":    {text: schematic(withVolume(workers, "minSize: 48GiB")), refused: "take 2204 MiB"},
 		"amd64 on AWS":        {text: onAWS("m6i.large", withVolume(workers, "minSize: 47GiB")), refused: "take 4205 MiB"},

@@ -159,7 +159,8 @@ func TestAdviceForOlderFormsWorks(t *testing.T) {
 		"cluster: {network: {cni: {name: none}}}", "cluster: {proxy: {disabled: true}}", "cluster: {proxy: {mode: ipvs}}",
 		"cluster: {proxy: {extraArgs: {v: '2'}}}", "cluster: {network: {dnsDomain: a.example}}", "cluster: {coreDNS: {disabled: true}}",
 		"cluster: {discovery: {enabled: false}}", "cluster: {allowSchedulingOnControlPlanes: true}", "cluster: {apiServer: {certSANs: [a]}}",
-		"cluster: {apiServer: {extraArgs: {v: '2'}}}", "cluster: {apiServer: {auditPolicy: {kind: Policy}}}",
+		"cluster: {apiServer: {extraArgs: {v: '2'}}}",
+		"cluster: {apiServer: {auditPolicy: {apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}}}",
 		"cluster: {apiServer: {admissionControl: [{name: PodSecurity, configuration: {defaults: {enforce: restricted}}}]}}",
 		"cluster: {apiServer: {authorizationConfig: [{name: rbac, type: RBAC}]}}",
 		"cluster: {controllerManager: {extraArgs: {v: '2'}}}", "cluster: {scheduler: {extraArgs: {v: '2'}}}",
@@ -192,11 +193,12 @@ func TestAdviceForOlderFormsWorks(t *testing.T) {
 
 func TestPatchesOfPresetsAreValid(t *testing.T) {
 	for name, p := range preset.All() {
-		if len(p.Patches)+len(p.Ports) == 0 {
+		if len(p.Patches)+len(p.Ports)+len(p.Volume) == 0 {
 			continue
 		}
 		for _, talos := range []string{oldTalos, newTalos} {
-			absent := Reader{Charts: Charts{Fetch: (&fakeCharts{err: fs.ErrNotExist}).Fetch}}
+			charts := &fakeCharts{err: fs.ErrNotExist}
+			absent := Reader{Charts: Charts{Fetch: charts.Fetch, Render: charts.Render}}
 			problems, warnings := verdict(t, absent, patchedSpec(talos, workers)+"  addons: [{preset: "+name+"}]\n")
 			// Without its chart the addon itself is refused.
 			if problems = slices.DeleteFunc(problems, func(p input.Problem) bool { return strings.HasPrefix(p.Field, "spec.addons") }); len(problems) > 0 {

@@ -64,21 +64,15 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 	if err := r.isolation(ctx, &c, slices.ContainsFunc(c.Spec.Addons, isPublished)); err != nil {
 		return Loaded{Cluster: c}, err
 	}
-	later := append(missingNumbers(c, pos), expandPresets(ctx, r, &c, pos)...)
 	l := Loaded{Cluster: c, Documents: map[string][]byte{}}
-	later = append(later, r.Policy.check(c)...)
-	structure := problems.With(validate.Cluster(c))
-	for _, s := range c.Sources() {
-		if structure.Has(s.Field) || later.Has(s.Field) {
-			continue
-		}
-		if why := r.load(ctx, &l, s); why != "" {
-			later.Add(s.Field, "%s", why)
-		}
-	}
-	if !structure.Has(cluster.PoolField) && !later.Has(cluster.PoolField) {
-		later = append(later, r.pool(ctx, &l, pos)...)
-	}
+	written := c.Sources()
+	later := loadAll(ctx, r, &l, pos, problems.With(validate.Cluster(c)), hasPatches) // presets look at these
+	later = slices.Concat(missingNumbers(c, pos), later, expandPresets(ctx, r, &l, pos), r.Policy.check(l.Cluster, pos))
+	structure := problems.With(validate.Cluster(l.Cluster))
+	later = append(later, loadAll(ctx, r, &l, pos, slices.Concat(structure, later), func(s cluster.NamedSource) bool {
+		return !s.Pool && !slices.ContainsFunc(written, func(o cluster.NamedSource) bool { return o.IsPatch() && o.Field == s.Field })
+	})...)
+	later = append(later, listReferences(ctx, r, &l)...)
 	later = append(later, r.addons(ctx, &l, func(field string) bool { return structure.Has(field) || later.Has(field) })...)
 	first := problems.With(later)
 	var refused input.Problems
@@ -99,6 +93,21 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 	}
 	l.Warnings = Locate(r.Files, m, slices.Concat(m.Warnings, l.Warnings, found.Warnings))
 	return l, all.Err()
+}
+
+// loadAll reads the chosen documents of a spec, except those with problems, and those that the policy does not allow.
+func loadAll(ctx context.Context, r Reader, l *Loaded, pos input.Positions, known input.Problems, chosen func(cluster.NamedSource) bool) (out input.Problems) {
+	for _, s := range l.Cluster.Sources() {
+		if !chosen(s) || known.Has(s.Field) || !r.Policy.allowsDocument(*s.Source) {
+			continue
+		}
+		if why := r.load(ctx, l, s); why != "" {
+			out.Add(s.Field, "%s", why)
+		} else if s.Pool {
+			out = append(out, r.pool(ctx, l, pos)...)
+		}
+	}
+	return out
 }
 
 // missingNumbers finds required numbers that are absent. Their zero value would be valid.

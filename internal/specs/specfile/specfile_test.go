@@ -245,7 +245,7 @@ func TestPolicyLimitsHealthGates(t *testing.T) {
 		"https://example.com/": false,
 	} {
 		c := cluster.Cluster{Spec: cluster.Spec{Updates: &cluster.UpgradeStrategy{Gates: []cluster.Gate{{Name: "pods", Resource: "v1/pods"}, {URL: address}}}}}
-		problems := everything("https://status.example.com/").check(c)
+		problems := everything("https://status.example.com/").check(c, nil)
 		if allowed && len(problems) > 0 || !allowed && (len(problems) != 1 || problems[0].Field != "spec.updates.gates[1].url") {
 			t.Errorf("%s: %v", address, problems)
 		}

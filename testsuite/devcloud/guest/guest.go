@@ -23,6 +23,8 @@ type Server struct {
 	// MemoryMiB is what the hypervisor leaves of the flavor's, DiskGiB what the request said.
 	MemoryMiB int
 	DiskGiB   int
+	// DataGiB are the sizes of its further disks.
+	DataGiB []int
 	// GPUs is how many there are, and GPU what they are called: "NVIDIA T4".
 	GPUs int
 	GPU  string

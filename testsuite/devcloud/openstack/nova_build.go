@@ -64,7 +64,7 @@ func (n nova) host(s Record) (host, why string) {
 func (n nova) build(s Record) {
 	why := n.plug(s)
 	if why == "" {
-		why = n.bootVolume(s)
+		why = n.attachVolumes(s)
 	}
 	if why != "" {
 		n.unplug(s)
@@ -109,22 +109,26 @@ func (n nova) unplug(s Record) {
 	}
 }
 
-// bootVolume creates the volume of the request, if it has one, and returns why it could not.
-func (n nova) bootVolume(s Record) string {
-	disk := first(s.Sub("_request").Records("block_device_mapping_v2"))
-	if disk == nil {
-		return ""
-	}
-	if n.options.NoCinder {
-		return "Failure prepping block device."
-	}
-	v, why := cinder(n).newVolume(Record{"size": disk.Int("volume_size"), "volume_type": disk["volume_type"]})
-	if why == "" {
+// attachVolumes creates the volumes of the request, and returns why it could not.
+func (n nova) attachVolumes(s Record) string {
+	for i, disk := range s.Sub("_request").Records("block_device_mapping_v2") {
+		switch {
+		case disk.Text("destination_type") == "local":
+			continue
+		case n.options.NoCinder:
+			return "Failure prepping block device."
+		}
+		v, why := cinder(n).newVolume(Record{"size": disk.Int("volume_size"), "volume_type": disk["volume_type"]})
+		if why != "" {
+			return why
+		}
 		maps.Copy(v, Record{
-			"_server": s.ID(), "_ends": disk["delete_on_termination"] == true, "status": "in-use", "bootable": "true",
-			"attachments":           []Record{{"id": v.ID(), "volume_id": v.ID(), "server_id": s.ID(), "device": "/dev/sda"}},
-			"volume_image_metadata": Record{"image_id": disk["uuid"], "image_name": n.get("images", disk.Text("uuid")).Text("name")},
+			"_server": s.ID(), "_ends": disk["delete_on_termination"] == true, "status": "in-use",
+			"attachments": []Record{{"id": v.ID(), "volume_id": v.ID(), "server_id": s.ID(), "device": "/dev/sd" + string(rune('a'+i))}},
 		})
+		if image := n.get("images", disk.Text("uuid")); image != nil {
+			v["bootable"], v["volume_image_metadata"] = "true", Record{"image_id": disk["uuid"], "image_name": image.Text("name")}
+		}
 	}
-	return why
+	return ""
 }

@@ -72,13 +72,15 @@ func (n nova) checkDisk(in, flavor Record) answer {
 	disk := first(in.Records("block_device_mapping_v2"))
 	image := n.get("images", cmp.Or(disk.Text("uuid"), in.Text("imageRef")))
 	switch kind := disk.Text("volume_type"); {
+	case disk != nil && disk.Int("boot_index") != 0: // _validate_bdm of Nova's compute API
+		return badRequest("Block Device Mapping is Invalid: Boot sequence for the instance and image/block device mapping combination is not valid.")
 	case image == nil && disk != nil:
 		return badRequest("Block Device Mapping is Invalid: failed to get image %s.", disk["uuid"])
 	case image == nil:
 		return noImage
 	case image["status"] != "active":
 		return badRequest("Image %s is not active.", image.ID())
-	case disk == nil && flavor.Int("disk") == 0:
+	case disk.Text("destination_type") != "volume" && flavor.Int("disk") == 0:
 		return novaError(http.StatusForbidden, "Only volume-backed servers are allowed for flavors with zero disk.")
 	case kind != "" && !slices.Contains(n.options.VolumeTypes, kind):
 		return badRequest("Volume type %s could not be found.", kind)

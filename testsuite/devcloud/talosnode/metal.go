@@ -69,11 +69,14 @@ func (f *Fleet) BootMetal(s guest.Server, h Hardware) *Node {
 // cloudHardware is that of a cloud's server, whose disk is an image of Talos.
 func cloudHardware(s guest.Server) Hardware {
 	ip := s.Loopback.As16()
+	disks := []Disk{Disk{Name: "vda", Bytes: uint64(s.DiskGiB) << 30, BusPath: "/pci0000:00/0000:00:04.0/virtio1"}.WithTalos()}
 
-	return Hardware{
-		MACs: []string{fmt.Sprintf("52:54:00:%02x:%02x:%02x", ip[13], ip[14], ip[15])}, UUID: s.UUID,
-		Disks: []Disk{Disk{Name: "vda", Bytes: uint64(s.DiskGiB) << 30, BusPath: "/pci0000:00/0000:00:04.0/virtio1"}.WithTalos()},
+	for i, size := range s.DataGiB {
+		bus := fmt.Sprintf("/pci0000:00/0000:00:%02x.0/virtio%d", 5+i, 2+i)
+		disks = append(disks, Disk{Name: fmt.Sprintf("vd%c", 'b'+i), Bytes: uint64(size) << 30, BusPath: bus})
 	}
+
+	return Hardware{MACs: []string{fmt.Sprintf("52:54:00:%02x:%02x:%02x", ip[13], ip[14], ip[15])}, UUID: s.UUID, Disks: disks}
 }
 
 // WithTalos returns the disk as Talos' installer or its disk image leaves it, with the sizes of PartitionSizes in its imager/quirks.

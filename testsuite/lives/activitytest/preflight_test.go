@@ -246,7 +246,7 @@ var flaws = map[string]flaw{
 	"split":              {inWorld(etcd(withoutLast, cp3)), "etcd", "demo-cp-3 sees voters", false, true},
 	"etcd down":          {inWorld(etcd(down)), "etcd", "demo-cp-1: etcd does not run there", false, true},
 	"two members":        {func(c *scene, u *upgrade) { left(cp3)(c); u.Nodes = planes[:2] }, "etcd", "two members", false, true},
-	"one member":         {inWorld(left(cp3), left(cp2)), "strategy.singleControlPlane", "allow this with --single-control-plane", false, true},
+	"one member":         {inWorld(left(cp3), left(cp2)), "spec.updates.singleControlPlane", "set this field to true", false, true},
 	"store":              {inWorld(fails("Delete", fault.Unauthorized)), "store", "could not be stored", false, false},
 	"no installer":       {func(_ *scene, u *upgrade) { u.missing = ":v1.13.9" }, "images", ":v1.13.9: call: it fails", false, false},
 	"removed API":        {inWorld(removedAPI), "Ingress apps/web", "not served any more", false, false},

@@ -50,7 +50,7 @@ func (s *applyStory) asksBeforeAnOutageOnly() {
 	}
 	patches := spec.ControlPlane.Patches
 	spec.ControlPlane.Patches = append(slices.Clip(patches), cluster.Source{Inline: "cluster: {apiServer: {extraArgs: {v: '2'}}}"})
-	s.command(lives.ExitConflict, "upgrade demo -f - --dry-run", "allow this with --single-control-plane")
+	s.command(lives.ExitConflict, "upgrade demo -f - --dry-run", "allow it once with --single-control-plane")
 	spec.NodeGroups[0].Labels, spec.ControlPlane.Patches = nil, patches
 }
 

@@ -53,7 +53,7 @@ func TestConditionsOnACloud(t *testing.T) {
 		wantOnly(l, "")
 
 		l.Say("A volume wants a second disk.")
-		l.File.Network = "{apiVersion: v1alpha1, kind: UserVolumeConfig, name: data, " + lives.OnDataDisk + "}"
+		l.File.Network = "{apiVersion: v1alpha1, kind: UserVolumeConfig, name: data, " + lives.OnAbsentDisk + "}"
 		l.Ichor("apply", "-f", "-", "--yes", "--detach")
 		l.Slowly("the first node blocks it", func() bool { return strings.Contains(l.Progress().Blocked, "its volume u-data is not usable") })
 		wantOnly(l, health.NoDisk)

@@ -19,6 +19,7 @@ const (
 	swapPatch   = `machine: {sysctls: {vm.swappiness: "17"}}`
 	swapPatches = "[{inline: '" + swapPatch + "'}]"
 	otherConfig = "another machine config"
+	webPort     = "[{port: 443, from: [0.0.0.0/0]}]"
 	ownImage    = "ami-0123456789abcdef0"
 )
 
@@ -42,6 +43,10 @@ func inConfigs(group, text string) func(*lives.Initial) bool {
 	return onAll(group, func(_ *lives.Initial, m world.Machine) bool {
 		return strings.Contains(m.Config, text) && strings.Contains(m.NextConfig, text)
 	})
+}
+
+func answers(nodes int) func(*lives.Initial) bool {
+	return func(s *lives.Initial) bool { return len(s.World.Answering("198.51.100.9", 443)) == nodes }
 }
 
 func inObjects(text string) func(*lives.Initial) bool {
@@ -98,6 +103,15 @@ func systemCases(prefix, group string) []fieldCase {
 	}
 	has := onAll(group, func(s *lives.Initial, m world.Machine) bool { return slices.Contains(s.Values, m.Schematic) })
 	return []fieldCase{
+		{
+			field: prefix + "kernelArgs", to: "[net.ifnames=0]", has: has, undo: world.InSystem, drift: "schematic",
+			quick: map[string]string{"": "machines"}[group],
+			prepare: func(s *lives.Initial) {
+				id, err := s.World.Factory().EnsureSchematic(s.T.Context(), s.Record().Spec.Talos.Extensions, "net.ifnames=0")
+				s.Must(err)
+				s.Values = append(s.Values, "SCHEMATIC", id)
+			},
+		},
 		{field: prefix + "extensions", to: "[siderolabs/zfs]", prepare: register, has: has, undo: world.InSystem, drift: "schematic"},
 		{
 			field: prefix + "schematic", to: "SCHEMATIC", also: prefix + "extensions: null", prepare: register, has: has,
@@ -182,6 +196,14 @@ func groupCases() []fieldCase {
 			field: prefix + "spot", to: "true", refused: "cloudscale machines", undo: world.InCloud, drift: "is not a spot instance",
 			has: onAll(lives.General, func(_ *lives.Initial, m world.Machine) bool { return m.Spot }),
 		},
+		{
+			field: prefix + "dataDisks", to: "[{name: longhorn, sizeGiB: 100}]", refused: "machines", undo: world.InCloud,
+			drift: "0 GiB of data disks", quick: "aws",
+			has: onAll(lives.General, func(_ *lives.Initial, m world.Machine) bool {
+				return m.DataGiB == 100 && strings.Contains(m.Config, "name: longhorn")
+			}),
+		},
+		{field: prefix + "ports", to: webPort, has: answers(1), undo: world.InConfig, drift: otherConfig},
 		{field: prefix + "taints", to: "[{key: gold, effect: PreferNoSchedule}]", has: tainted, undo: world.InNodeObject, drift: "lacks the taint"},
 		{field: prefix + "taints", to: "[{key: gold, effect: NoSchedule}]", has: tainted},
 		{
@@ -235,6 +257,12 @@ func nodeCases() []fieldCase {
 		{
 			field: "iam.serviceAccounts", to: "[{namespace: shop, name: web, policies: [" + ownPolicy + "]}]", refused: "cloudscale machines",
 			has: hasPolicy("demo/shop/web", ownPolicy),
+		},
+		{field: "network.ports", to: webPort, has: answers(2), undo: world.InConfig, drift: otherConfig},
+		{field: "endpoint.dnsName", to: "api.example.com", has: inConfigs(lives.Planes, "api.example.com"), undo: world.InConfig, drift: otherConfig},
+		{
+			field: "kubernetes.oidc", to: `{issuerURL: "https://id.example.com", clientID: kubectl}`, has: inConfigs(lives.Planes, "https://id.example.com"),
+			undo: world.InConfig, drift: otherConfig, quick: "cloudscale",
 		},
 		{field: "network.adminCIDRs", to: admins, has: inConfigs("", office), undo: world.InConfig, drift: otherConfig},
 		{

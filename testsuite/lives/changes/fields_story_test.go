@@ -33,6 +33,11 @@ func correctsDrift(s *lives.Initial, text string) plan.Check {
 	}
 	advice := string(found[i].Remedy)
 	if _, command, ok := strings.Cut(advice, "ichor "); ok {
+		if strings.Contains(text, "data disks") { // their loss needs a consent
+			s.Exits(lives.ExitConflict, command, command+" --lose u-longhorn")
+			s.World.GiveUp(strings.Fields(command)[2])
+			command += " --lose u-longhorn"
+		}
 		s.Exits(0, strings.Replace(command, "apply -f "+remedy.File, lives.ApplyInitial, 1))
 	} else {
 		var now any

@@ -251,7 +251,7 @@ func TestABrokenImageOfKineIsReverted(t *testing.T) {
 			l.useImage(world.MissingTag)
 			l.answers(0, planKine, "spec.kine.image", "restart kine one after the other")
 			if count == 1 {
-				l.answers(lives.ExitConflict, applyKine+" --single-control-plane=false", "allow this with --single-control-plane")
+				l.answers(lives.ExitConflict, applyKine+" --single-control-plane=false", "allow it once with --single-control-plane")
 			} else {
 				l.answers(1, applyKine, "ImagePullBackOff", "revert the change")
 			}

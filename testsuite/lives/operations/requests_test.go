@@ -59,7 +59,7 @@ func TestUpgradeIsCancelledAtEveryMoment(t *testing.T) {
 			{moment: moment{"HoldNode", fault.Unauthorized}, report: none + "not done: " + w[0] + " (nothing was changed), " + left(1)},
 			{
 				moment: moment{"InstallTalos", fault.Unsafe},
-				report: none + "failed: " + w[0] + ": install " + newerTalos + ": not now (Unsafe); not done: " + left(1),
+				report: none + "failed: " + w[0] + ": install " + newerTalos + ": not now; not done: " + left(1),
 			},
 			{moment: moment{step: "InstallTalos"}, report: one + "not done: " + left(1)},
 			{moment: moment{step: "WaitBooted"}, report: one + "not done: " + left(2), meanwhile: func() {

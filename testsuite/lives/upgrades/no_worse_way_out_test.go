@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
-const dataVolume = "{apiVersion: v1alpha1, kind: UserVolumeConfig, name: data, " + lives.OnDataDisk + "}"
+const dataVolume = "{apiVersion: v1alpha1, kind: UserVolumeConfig, name: data, " + lives.OnAbsentDisk + "}"
 
 const secondLink = "machine: {network: {interfaces: [{interface: eth1, dhcp: true}]}}"
 
@@ -58,7 +58,7 @@ func TestFixByNewMachinesIsNotBlockedByWhatItCures(t *testing.T) {
 
 		l.File.Ephemeral[1]++
 		l.File.Sysctl++ // the control plane has a turn before
-		apply(strings.Replace(dataVolume, "!system_disk", "system_disk", 1))
+		apply(strings.Replace(dataVolume, "disk.size > 300u * GB", "system_disk", 1))
 		endsUnblocked(l)
 		if first := firstWith(l, since, world.Deleted); first != worse {
 			l.T.Errorf("%s was replaced before %s", first, worse)

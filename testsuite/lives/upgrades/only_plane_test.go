@@ -20,7 +20,7 @@ func TestOnlyControlPlaneNeedsConsentForRestartsOnly(t *testing.T) {
 			{lives.TalosVersions[0], lives.TalosVersions[1]},
 		} {
 			a := l.RunWith(strings.Replace(spec, restarts[0], restarts[1], 1), "apply", "-f", "-", "--yes")
-			if a.Code != lives.ExitConflict || !strings.Contains(a.ErrOut, "allow this with --single-control-plane") || strings.Contains(a.Out,
+			if a.Code != lives.ExitConflict || !strings.Contains(a.ErrOut, "allow it once with --single-control-plane") || strings.Contains(a.Out,
 				"will be down") {
 				t.Fatalf("with %s, it exits with %d:\n%s%s", restarts[1], a.Code, a.Out, a.ErrOut)
 			}

@@ -38,7 +38,7 @@ func (m *machine) shown() cloud.Machine {
 	out, b := m.Machine, m.built
 	out.Details = cloud.MachineDetails{Known: true, Spot: b.Spot, InPlacementGroup: b.Placed, Networks: b.Networks}
 	if !m.hidesDisk {
-		out.Details.DiskGiB = b.DiskGiB
+		out.Details.DiskGiB, out.Details.DataGiB = b.DiskGiB, b.DataGiB
 	}
 	if out.State == cloud.MachineDeleting {
 		out.State = cloud.MachineCreating
@@ -72,7 +72,7 @@ func (a account) SetDiskSizes(ctx context.Context, machines []cloud.Machine) err
 	return a.read(ctx, func() error {
 		for _, m := range a.w.existing() {
 			if i := slices.IndexFunc(machines, func(of cloud.Machine) bool { return of.Ref == m.Ref }); i >= 0 {
-				machines[i].Details.DiskGiB = m.built.DiskGiB
+				machines[i].Details.DiskGiB, machines[i].Details.DataGiB = m.built.DiskGiB, m.built.DataGiB
 			}
 		}
 		return nil
@@ -238,11 +238,11 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 		},
 		translated: translated,
 		built: Built{
-			DiskGiB: s.DiskGiB, Spot: s.Spot, Placed: s.PlacementGroup != "" && !a.w.faults[PlacementIgnored],
+			DiskGiB: s.DiskGiB, DataGiB: s.AllDataGiB(), Spot: s.Spot, Placed: s.PlacementGroup != "" && !a.w.faults[PlacementIgnored],
 			Networks: strings.Join(s.Networks, " "), Tags: fmt.Sprint(s.Tags),
 			Role: roleOf(s.Owner.Cluster, s.Role, cloud.TagValue(s.Params, catalog.MachineRoles)),
 		},
-		hidesDisk: a.vendor.isAWS,
+		hidesDisk: a.vendor.isAWS, dataDisks: map[bool][]int{true: s.DataGiB}[a.vendor.isAWS],
 		ephemeral: a.vendor.isAWS && public != "",
 		node:      node{system: image.system, first: first, booted: first, active: first, saved: first, pulled: map[string]bool{}},
 	}, nil

@@ -30,6 +30,8 @@ type resource struct {
 	Kind string
 	// members are the ids of the machines to which a load balancer forwards, and allowed the ranges that a listener or a security group admits.
 	members, allowed []string
+	// ports are those that a security group opens beside the two APIs.
+	ports []cloud.OpenPort
 	// checked is from when members can be healthy, by their ids.
 	checked map[string]time.Time
 	talos   *talosListener
@@ -169,7 +171,7 @@ func (k resourceKind) create(ctx context.Context, req cloud.EnsureResourceReques
 		case k.name == cloud.KindSubnet:
 			out.Attributes = []cluster.Tag{{Key: inventory.AttrCIDR, Value: s.Param(inventory.ParamCIDR)}}
 		}
-		r := &resource{item: out, Kind: k.name, allowed: ranges(s, paramAllowed), checked: map[string]time.Time{}}
+		r := &resource{item: out, Kind: k.name, allowed: ranges(s, paramAllowed), ports: s.OpenPorts(), checked: map[string]time.Time{}}
 		r.inGroup = s.Key == endpointKey && slices.Contains(s.Needs, nodesKey) && !w.faults[UnfilteredBalancer]
 		if r.inGroup && s.Param("scheme") != "internal" {
 			r.private = []string{fmt.Sprintf("10.200.31.%d", 1+n%254)}

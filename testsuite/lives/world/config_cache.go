@@ -79,8 +79,15 @@ func (c *configs) Base(rec cluster.Record, bundle secrets.Value, role cluster.Ro
 }
 
 func (c *configs) UserData(in activities.UserDataRequest) (secrets.Value, string, error) {
+	var values map[string]string
+	if in.Secrets != nil && len(in.Record.Spec.Talos.References) > 0 {
+		values = map[string]string{}
+	}
+	for ref, v := range in.Secrets {
+		values[ref] = string(v.Reveal())
+	}
 	return cachedPair(func() (secrets.Value, string, error) { return c.Configs.UserData(in) },
-		"render", rendered(in.Record, in.Role), in.Bundle, in.Base, in.Group, in.Machine, in.Bodies, in.First, in.Gzip, in.Held, in.Components)
+		"render", rendered(in.Record, in.Role), in.Bundle, in.Base, in.Group, in.Machine, in.Bodies, values, in.First, in.Gzip, in.Held, in.Components)
 }
 
 func (c *configs) Digest(config secrets.Value) (string, error) {
@@ -113,6 +120,10 @@ func (c *configs) Fit(running, wanted secrets.Value, encrypted map[string]bool) 
 
 func (c *configs) KeepsAPI(from, to secrets.Value, talos string) (bool, error) {
 	return cached(func() (bool, error) { return c.Configs.KeepsAPI(from, to, talos) }, "keeps API", from, to, talos)
+}
+
+func (c *configs) ExtensionSettingsDiffer(a, b secrets.Value) (bool, error) {
+	return cached(func() (bool, error) { return c.Configs.ExtensionSettingsDiffer(a, b) }, "extensions", a, b)
 }
 
 func (c *configs) NeedsReboot(from, to secrets.Value, talos string) (bool, error) {

@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -29,6 +30,32 @@ func (w *World) AdmitsAnywhere(address string) bool {
 	from := netip.MustParseAddr(address)
 	return slices.ContainsFunc(w.resources, func(r *resource) bool { return contain(r.allowed, from) }) ||
 		slices.ContainsFunc(w.existing(), func(m *machine) bool { return m.admits(from, cloud.TalosPort) })
+}
+
+// Answering names the machines whose port of TCP a client reaches through the cloud's firewall and their own.
+func (w *World) Answering(client string, port uint16) (names []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	from := netip.MustParseAddr(client)
+	opens := func(p cloud.OpenPort) bool {
+		return p.Protocol == cluster.TCP && p.First <= int(port) && int(port) <= p.Last && contain([]string{p.From}, from)
+	}
+	for _, m := range w.existing() {
+		if group := w.resource(m.cluster().UID, nodesKey); (group == nil || slices.ContainsFunc(group.ports, opens)) && m.admits(from, port) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// OpenPorts returns those of all security groups.
+func (w *World) OpenPorts() (out []cloud.OpenPort) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, r := range w.resources {
+		out = append(out, r.ports...)
+	}
+	return out
 }
 
 func contain(ranges []string, a netip.Addr) bool {
@@ -161,13 +188,18 @@ func (a account) reconcileRules(ctx context.Context, req cloud.EnsureResourceReq
 	if found, err := a.compareRules(ctx, req, i); err != nil || len(found) == 0 {
 		return err
 	}
-	return resourceKind{a: a, name: kindSecurityGroup}.with(ctx, a.write, i.ID, func(r *resource) { r.allowed = ranges(req.Step, paramAllowed) })
+	return resourceKind{a: a, name: kindSecurityGroup}.with(ctx, a.write, i.ID, func(r *resource) {
+		r.allowed, r.ports = ranges(req.Step, paramAllowed), req.Step.OpenPorts()
+	})
 }
 
 func (a account) compareRules(ctx context.Context, req cloud.EnsureResourceRequest, i *item) (out []cloud.Deviation, err error) {
 	err = resourceKind{a: a, name: kindSecurityGroup}.with(ctx, a.read, i.ID, func(r *resource) {
 		want := ranges(req.Step, paramAllowed)
 		out = append(deviations("does not admit ", missingFrom(r.allowed, want)), deviations("admits ", missingFrom(want, r.allowed))...)
+		if ports := req.Step.OpenPorts(); !slices.Equal(ports, r.ports) {
+			out = append(out, cloud.Deviation{Text: fmt.Sprint("admits ", r.ports, " instead of ", ports)})
+		}
 	})
 	return out, err
 }

@@ -32,13 +32,13 @@ func (a machineAPI) Health(ctx context.Context, bundle secrets.Value, address st
 		h := live.NodeHealth{BootID: m.bootID(), Stage: "booting", Uptime: time.Since(m.since), Failed: a.w.failedVolumes(m)}
 		h.System = cluster.System{Version: m.system.version, Build: m.system.build, Schematic: m.system.schematic}
 		h.Links = machineconfig.NamedLinks(m.active.provider, m.links())
-		switch {
+		switch service, why := a.w.awaitedService(m); {
 		case m.services == nil:
 			h.Down = []live.DownService{{ID: "kubelet", Why: "Waiting for service \"cri\" to be \"up\"", For: h.Uptime}}
 		case m.controlPlane() && m.etcd == nil && !m.left:
 			h.Down = []live.DownService{{ID: "etcd", Why: "Running pre state", For: h.Uptime}}
-		case a.w.awaitsAgent(m):
-			h.Down = []live.DownService{{ID: guestAgent, Why: "Waiting for file \"/dev/virtio-ports/org.qemu.guest_agent.0\" to exist", For: h.Uptime}}
+		case service != "":
+			h.Down = []live.DownService{{ID: service, Why: why, For: h.Uptime}}
 		default:
 			h.Stage = "running"
 		}
@@ -55,7 +55,7 @@ func (a machineAPI) Health(ctx context.Context, bundle secrets.Value, address st
 	})
 }
 
-// failedVolumes are those of the active config that Talos has tried in vain. A machine of a cloud has only its system disk.
+// failedVolumes are those of the active config that Talos has tried in vain.
 func (w *World) failedVolumes(m *machine) (out []live.FailedVolume) {
 	if m.box != nil {
 		return m.box.failedVolumes()
@@ -65,8 +65,12 @@ func (w *World) failedVolumes(m *machine) (out []live.FailedVolume) {
 			continue
 		}
 		selector, _ := c.provisioning.DiskSelector().Get()
-		matches, err := selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": &blockpb.DiskSpec{Size: diskBytes}, "system_disk": true})
-		if w.must(err); !matches {
+		suits := func(bytes uint64, system bool) bool {
+			matches, err := selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": &blockpb.DiskSpec{Size: bytes}, "system_disk": system})
+			w.must(err)
+			return matches
+		}
+		if !suits(diskBytes, true) && !slices.ContainsFunc(m.dataDisks, func(gib int) bool { return suits(uint64(gib)<<30, false) }) {
 			out = append(out, live.FailedVolume{ID: c.id, Error: "no disk suits it"})
 		}
 	}

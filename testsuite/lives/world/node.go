@@ -34,6 +34,8 @@ type machine struct {
 	ephemeral bool
 	// hidesDisk says that lists lack the size of its disk, as DescribeInstances does.
 	hidesDisk bool
+	// dataDisks are the GiB of its further disks.
+	dataDisks []int
 	// box is set for a machine of a pool. No controller knows such a one.
 	box *box
 	// hangs is in how many of its next boots it hangs.
@@ -151,7 +153,7 @@ func (w *World) restart(m *machine) {
 		w.judge(m)
 		w.activate(m, m.saved)
 		w.later(m, bootTimeout, func() {
-			if !m.certified || w.awaitsAgent(m) {
+			if service, _ := w.awaitedService(m); !m.certified || service != "" {
 				w.restart(m)
 			}
 		})
@@ -175,6 +177,7 @@ func (m *machine) finds(p *machine) bool {
 func (w *World) activate(m *machine, c *config) {
 	w.componentsNotDown(m, m.active, c)
 	m.active = c
+	w.checkCredentialProviders(m)
 	m.takeAddress()
 	w.later(m, w.scaled(serviceTime), func() {
 		m.services = m.active

@@ -41,9 +41,9 @@ type Machine struct {
 
 // Built has further settings of a machine in the cloud. Placed says that it is in a placement group.
 type Built struct {
-	DiskGiB        int
-	Spot, Placed   bool
-	Networks, Tags string
+	DiskGiB, DataGiB int
+	Spot, Placed     bool
+	Networks, Tags   string
 	// Role is that of a machine on AWS.
 	Role string
 }

@@ -123,11 +123,12 @@ func (a machineAPI) Facts(ctx context.Context, bundle secrets.Value, address str
 		if m.savedNow && m.saved.digest != c.digest {
 			f.NextConfigSHA256 = m.saved.digest
 		}
+		service, _ := a.w.awaitedService(m)
 		switch down := m.exited(); {
 		case m.services == nil || m.controlPlane() && m.etcd == nil && !m.left:
 			f.Stage, f.Unmet = "booting", []string{"services: not all are running"}
-		case a.w.awaitsAgent(m):
-			f.Stage, f.Unmet = "booting", []string{"services: " + guestAgent + " not running"}
+		case service != "":
+			f.Stage, f.Unmet = "booting", []string{"services: " + service + " not running"}
 		case m.controlPlane() && !m.serves():
 			f.Unmet = []string{"services: etcd is not healthy"}
 		case m.exits(upgradeplan.ComponentKubelet):

@@ -78,6 +78,7 @@ func New(t testing.TB) *World {
 func newCloud(t testing.TB) *World {
 	t.Helper()
 	w := &World{t: t, configs: &configs{}, faults: map[Fault]bool{}, repositories: map[string]*Repository{}}
+	w.configs.Resolver = w.Secrets()
 	w.iam = iamState{policies: map[string][]string{}, issuers: map[string]string{}}
 	w.firstCalls, w.drains = map[string]time.Time{}, map[string]drain{}
 	w.bucket = &Bucket{w: w, generations: map[string]*generation{}, kept: map[string]bool{}}

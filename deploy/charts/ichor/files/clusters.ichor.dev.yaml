@@ -83,6 +83,12 @@ spec:
                 items:
                   description: Addon is a Helm release that belongs to the cluster.
                   properties:
+                    addresses:
+                      description: Addresses are those that the preset metallb gives
+                        to Services, as ranges such as 192.168.1.240-192.168.1.250.
+                      items:
+                        type: string
+                      type: array
                     chart:
                       description: Chart names the archive of a Helm chart, in a repository
                         or in a file.
@@ -536,6 +542,11 @@ spec:
                     description: Address is a host name or IP address that forwards
                       port 6443 to the control planes.
                     type: string
+                  dnsName:
+                    description: DNSName is a name that you point at the endpoint.
+                      Certificates and kubeconfigs get it. Unlike the other fields,
+                      it can change.
+                    type: string
                   loadBalancer:
                     description: LoadBalancer is a load balancer of the cloud.
                     properties:
@@ -681,6 +692,38 @@ spec:
               kubernetes:
                 description: Kubernetes is the Kubernetes of the cluster.
                 properties:
+                  oidc:
+                    description: OIDC lets people sign in to the Kubernetes API with
+                      the ID tokens of an OpenID Connect provider.
+                    properties:
+                      ca:
+                        description: CA has the certificates of the provider's CA
+                          in PEM; by default public CAs are trusted.
+                        type: string
+                      clientID:
+                        description: ClientID is the audience that tokens must have.
+                        type: string
+                      groupsClaim:
+                        description: GroupsClaim is the claim with the user's groups;
+                          default "groups".
+                        type: string
+                      issuerURL:
+                        description: IssuerURL is the provider's https URL, as its
+                          tokens name it.
+                        type: string
+                      prefix:
+                        description: Prefix precedes the names of users and groups
+                          in Kubernetes, so that the provider cannot name those of
+                          the system; default "oidc:".
+                        type: string
+                      usernameClaim:
+                        description: UsernameClaim is the claim with the name of the
+                          user; default "email".
+                        type: string
+                    required:
+                    - issuerURL
+                    - clientID
+                    type: object
                   version:
                     description: Version is a complete version, for example "v1.36.3".
                     pattern: ^v?[0-9]+\.[0-9]+\.[0-9]+
@@ -821,6 +864,44 @@ spec:
                     - deny
                     - allow
                     type: string
+                  ports:
+                    description: Ports are opened on all nodes, in their own firewall
+                      and in that of the cloud.
+                    items:
+                      description: Port is a port of nodes, or a range of them, that
+                        their own firewall and that of the cloud open to clients outside
+                        the cluster.
+                      properties:
+                        endPort:
+                          description: EndPort is the last of a range.
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        from:
+                          description: From are the ranges of the clients; 0.0.0.0/0
+                            is the whole internet.
+                          items:
+                            type: string
+                          minItems: 1
+                          type: array
+                        port:
+                          description: Port is the number, or the first of a range.
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        protocol:
+                          description: Protocol is "tcp" (default) or "udp".
+                          enum:
+                          - tcp
+                          - udp
+                          - TCP
+                          - UDP
+                          type: string
+                      required:
+                      - port
+                      - from
+                      type: object
+                    type: array
                   privateNodes:
                     description: PrivateNodes gives machines no public address. It
                       needs Existing, with NAT and a route from the Ichor worker.
@@ -917,6 +998,29 @@ spec:
                         Min.
                       minimum: 0
                       type: integer
+                    dataDisks:
+                      description: DataDisks are further disks of each machine, with
+                        their user volumes.
+                      items:
+                        description: DataDisk is a further disk of each machine of
+                          a group on a cloud.
+                        properties:
+                          name:
+                            description: Name is that of its user volume, which Talos
+                              mounts at /var/mnt/NAME.
+                            maxLength: 34
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                            type: string
+                          sizeGiB:
+                            description: SizeGiB is its size.
+                            maximum: 16384
+                            minimum: 1
+                            type: integer
+                        required:
+                        - name
+                        - sizeGiB
+                        type: object
+                      type: array
                     diskGiB:
                       description: DiskGiB is the size of the root volume; default
                         50.
@@ -937,6 +1041,12 @@ spec:
                       description: Image is the cloud's id of an image to use instead
                         of the cluster's.
                       type: string
+                    kernelArgs:
+                      description: KernelArgs are kernel arguments of this group instead
+                        of the cluster's.
+                      items:
+                        type: string
+                      type: array
                     labels:
                       additionalProperties:
                         type: string
@@ -1002,6 +1112,44 @@ spec:
                             description: URL is downloaded once, by the command ichor;
                               https, or http with SHA256.
                             type: string
+                        type: object
+                      type: array
+                    ports:
+                      description: Ports are opened on the nodes of this group, beside
+                        those of spec.network.
+                      items:
+                        description: Port is a port of nodes, or a range of them,
+                          that their own firewall and that of the cloud open to clients
+                          outside the cluster.
+                        properties:
+                          endPort:
+                            description: EndPort is the last of a range.
+                            maximum: 65535
+                            minimum: 1
+                            type: integer
+                          from:
+                            description: From are the ranges of the clients; 0.0.0.0/0
+                              is the whole internet.
+                            items:
+                              type: string
+                            minItems: 1
+                            type: array
+                          port:
+                            description: Port is the number, or the first of a range.
+                            maximum: 65535
+                            minimum: 1
+                            type: integer
+                          protocol:
+                            description: Protocol is "tcp" (default) or "udp".
+                            enum:
+                            - tcp
+                            - udp
+                            - TCP
+                            - UDP
+                            type: string
+                        required:
+                        - port
+                        - from
                         type: object
                       type: array
                     repair:
@@ -1142,6 +1290,13 @@ spec:
                     items:
                       type: string
                     type: array
+                  kernelArgs:
+                    description: KernelArgs are further arguments of the kernel, for
+                      example "net.ifnames=0". They become part of the image, like
+                      Extensions.
+                    items:
+                      type: string
+                    type: array
                   patches:
                     description: Patches are strategic-merge config patches for all
                       nodes.
@@ -1180,6 +1335,12 @@ spec:
                             https, or http with SHA256.
                           type: string
                       type: object
+                    type: array
+                  references:
+                    description: 'References is set by Ichor: the references to secrets
+                      in all patches. The worker resolves only these.'
+                    items:
+                      type: string
                     type: array
                   schematic:
                     description: Schematic is the id of a schematic of the Image Factory.

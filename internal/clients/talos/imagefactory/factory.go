@@ -65,7 +65,7 @@ func (f Factory) Pin(ctx context.Context, talos cluster.Talos, kubernetes string
 	if err := f.CheckExtensions(ctx, talos.Version, talos.Extensions); err != nil {
 		return cluster.Pinned{}, err
 	}
-	if _, err := f.EnsureSchematic(ctx, talos.Extensions); err != nil {
+	if _, err := f.EnsureSchematic(ctx, talos.Extensions, talos.KernelArgs...); err != nil {
 		return cluster.Pinned{}, err
 	}
 	return out, nil
@@ -82,7 +82,7 @@ func (f Factory) PinOffline(talos cluster.Talos, kubernetes string, t Target) (c
 		}
 	}
 	if out.Schematic == "" {
-		if _, out.Schematic, err = schematicOf(talos.Extensions); err != nil {
+		if _, out.Schematic, err = schematicOf(talos.Extensions, talos.KernelArgs); err != nil {
 			return cluster.Pinned{}, err
 		}
 	} else if !schematicID.MatchString(out.Schematic) {
@@ -95,13 +95,13 @@ func (f Factory) PinOffline(talos cluster.Talos, kubernetes string, t Target) (c
 	return out, nil
 }
 
-// schematicOf is the schematic with these official extensions, and its id, which
+// schematicOf is the schematic with these official extensions and kernel arguments, and its id, which
 // follows from the content.
-func schematicOf(extensions []string) (s schematic.Schematic, id string, err error) {
+func schematicOf(extensions, kernelArgs []string) (s schematic.Schematic, id string, err error) {
 	names := slices.Clone(extensions)
 	slices.Sort(names)
 	s = schematic.Schematic{Customization: schematic.Customization{
-		SystemExtensions: schematic.SystemExtensions{OfficialExtensions: slices.Compact(names)},
+		SystemExtensions: schematic.SystemExtensions{OfficialExtensions: slices.Compact(names)}, ExtraKernelArgs: kernelArgs,
 	}}
 	id, err = s.ID()
 	return s, id, fault.Wrap(fault.Internal, "name the schematic", err)
@@ -109,12 +109,12 @@ func schematicOf(extensions []string) (s schematic.Schematic, id string, err err
 
 var schematicID = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
-// EnsureSchematic registers the schematic with these official extensions and
+// EnsureSchematic registers the schematic with these official extensions and kernel arguments, and
 // returns its id. The id follows from the content, so repeating is safe; it is
 // computed here too, and a factory that answers another one is not believed.
-func (f Factory) EnsureSchematic(ctx context.Context, extensions []string) (string, error) {
+func (f Factory) EnsureSchematic(ctx context.Context, extensions []string, kernelArgs ...string) (string, error) {
 	const op = "register schematic"
-	s, want, err := schematicOf(extensions)
+	s, want, err := schematicOf(extensions, kernelArgs)
 	if err != nil {
 		return "", err
 	}

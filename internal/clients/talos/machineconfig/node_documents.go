@@ -91,11 +91,13 @@ type identity struct {
 	fixed *fixedAddress
 	// plain is set for the plain base. It is zero for a node that the record lacks.
 	plain *cluster.NodeRecord
+	// ofSpec is withSpecSettings of the request.
+	ofSpec func(coreconfig.Provider, *coreconfig.VersionContract) (coreconfig.Provider, error)
 }
 
 func (req RenderRequest) identity(contract *coreconfig.VersionContract) (identity, error) {
 	const op = "render machine config"
-	id := identity{name: req.NodeName, contract: contract, unchecked: req.Unchecked, pool: req.poolNode(contract)}
+	id := identity{name: req.NodeName, contract: contract, unchecked: req.Unchecked, pool: req.poolNode(contract), ofSpec: req.withSpecSettings}
 	id.deniesMetadata = req.Spec.Network.DeniesMetadata()
 	if req.Spec.Talos.IsPlain() {
 		if id.plain = new(req.Nodes[id.name]); id.plain.IsImported() {
@@ -137,6 +139,9 @@ func (id identity) apply(cfg coreconfig.Provider) (coreconfig.Provider, error) {
 	cfg, err := id.fixed.apply(cfg) // first, so that the virtual IP address finds its link
 	if err == nil {
 		cfg, err = id.applyFacts(cfg)
+	}
+	if err == nil {
+		cfg, err = id.ofSpec(cfg, id.contract)
 	}
 	if err != nil {
 		return nil, err

@@ -112,6 +112,9 @@ func tryRender(req RenderRequest, networks *networkCheck, machines []cluster.Poo
 	if err != nil {
 		return out, err
 	}
+	if req.Patches, err = req.patchesWithValues(); err != nil {
+		return out, err
+	}
 	for {
 		_, problem := assemble(base, req.Patches, id, talos)
 		if problem == nil {
@@ -247,6 +250,7 @@ const unknownKeys = "unknown keys found during decoding:"
 var (
 	countOfErrors = regexp.MustCompile(`\d+ errors? occurred:`)
 	documentAt    = regexp.MustCompile(`(?:error decoding )?document \S*/.*? \(line (\d+)\)`)
+	refusedFlag   = regexp.MustCompile(`(extra argument )"([\w-]+)"`)
 	quoted        = regexp.MustCompile("\"(?:[^\"\\\\]|\\\\.)*\"|`[^`]*`|'[^']*'")
 )
 
@@ -276,7 +280,7 @@ func ExplainText(text string) string {
 	if strings.HasSuffix(text, "not registered") {
 		text = documentAt.FindString(text) + ": Talos has no such kind of document"
 	}
-	text = documentAt.ReplaceAllString(quoted.ReplaceAllString(text, "…"), "document at line $1")
+	text = documentAt.ReplaceAllString(quoted.ReplaceAllString(refusedFlag.ReplaceAllString(text, "$1$2"), "…"), "document at line $1")
 	if unknown {
 		text = strings.TrimSuffix(strings.TrimSpace(text), ":") + ": unknown fields " + strings.Join(keyPaths(tail), ", ")
 	}

@@ -97,6 +97,9 @@ func (n *inspection) all() {
 	n.dataDisks()
 	n.ranges()
 	n.ports()
+	n.cloudFirewall()
+	n.image()
+	n.authentication()
 	n.files()
 	n.refusals()
 	n.datastore()
@@ -105,7 +108,11 @@ func (n *inspection) all() {
 
 // refusals finds settings with which etcd or a component of Kubernetes does not work.
 func (n *inspection) refusals() {
-	for _, r := range RefusalsOf(n.cfg, live.RunsWith{Talos: n.talos.String(), Kubernetes: n.req.Spec.Kubernetes.Version}) {
+	cfg := n.cfg
+	if whole, err := withAuthentication(cfg, n.req.Spec); err == nil && n.onControlPlane() {
+		cfg = whole
+	}
+	for _, r := range RefusalsOf(cfg, live.RunsWith{Talos: n.talos.String(), Kubernetes: n.req.Spec.Kubernetes.Version}) {
 		n.problemIfNew("%s", r)
 	}
 }

@@ -258,6 +258,6 @@ func (n *inspection) installation() {
 		n.problemIfNew("sets how Talos is installed, but Ichor chooses the disk, so that no other one is overwritten; " +
 			"remove that setting, and use disk and erase in the machine's entry of the pool")
 	case contract.UnattendedInstallConfig() && main != nil && main.MachineConfig.MachineInstall != nil: //nolint:staticcheck // it is refused
-		n.problemIfNew("sets machine.install, which the config contract v1.14 does not have; remove it, and put kernel arguments into spec.talos.schematic")
+		n.problemIfNew("sets machine.install, which the config contract v1.14 does not have; remove it, and put kernel arguments into spec.talos.kernelArgs")
 	}
 }

@@ -34,7 +34,9 @@ func Refusals(config secrets.Value, on live.RunsWith) ([]live.RefusedSetting, er
 func RefusalsOf(cfg coreconfig.Provider, on live.RunsWith) []live.RefusedSetting {
 	var out []live.RefusedSetting
 	for _, s := range Starts(cfg, on) {
-		out = append(out, s.Refused()...)
+		if out = append(out, s.Refused()...); s.Program == program.APIServer {
+			out = append(out, refusedDocuments(cfg, s)...)
+		}
 	}
 	return out
 }

@@ -59,6 +59,8 @@ type RenderRequest struct {
 	Held bool
 	// Patches in order: all nodes, role, group, machine.
 	Patches []cluster.Patch
+	// Secrets has the values of the references in Patches. With nil, the config has placeholders, and is not for a node.
+	Secrets map[string]secrets.Value
 	// Base is what RenderBase returned when the cluster was created; Render
 	// generates one when it is empty.
 	Base secrets.Value
@@ -127,12 +129,15 @@ func Render(req RenderRequest) (Rendered, error) {
 	if err != nil {
 		return out, err
 	}
+	if req.Patches, err = req.patchesWithValues(); err != nil {
+		return out, err
+	}
 	if id.fixed, err = req.cutFixedAddress(); err != nil {
 		return out, err
 	}
 	cfg, problem := assemble(base, req.Patches, id, talos)
 	if problem != nil {
-		return out, fault.New(fault.Invalid, op, "%s: %s", problem.Field, problem.Message)
+		return out, fault.New(fault.Invalid, op, "%s: %s", problem.Field, req.withoutSecrets(problem.Message))
 	}
 	cfg, moved, err := applyVersions(req.Components, cfg, contract, req.Role, req.Patches)
 	if err != nil {

@@ -44,8 +44,8 @@ func TestDecodeReportsEveryProblemWithPathAndLine(t *testing.T) {
 			"  - name: [b]\n    min: many\n    max: 1.5\n    antiAffinity: 1\n", input.Problems{
 			{
 				Field: "spec.nodeGroups[0].size", Line: 5,
-				Reason: "unknown field; known are alternatives, antiAffinity, autoscaling, count, diskGiB, extensions, flavor, image, labels, max, min, " +
-					"name, networks, patches, repair, resources, schematic, spot, tags, taints, zone, zones",
+				Reason: "unknown field; known are alternatives, antiAffinity, autoscaling, count, dataDisks, diskGiB, extensions, flavor, image, kernelArgs, " +
+					"labels, max, min, name, networks, patches, ports, repair, resources, schematic, spot, tags, taints, zone, zones",
 			},
 			{Field: "spec.nodeGroups[1].name", Line: 6, Reason: "must be text, not a list"},
 			{Field: "spec.nodeGroups[1].min", Line: 7, Reason: "must be a whole number, not text"},
@@ -68,7 +68,8 @@ func TestDecodeReportsEveryProblemWithPathAndLine(t *testing.T) {
 		},
 		{
 			"merge key brings an unknown field", "spec:\n  cloud: &c {zone: lpg1}\n  talos:\n    <<: *c\n",
-			input.Problems{{Field: "spec.talos.zone", Line: 4, Reason: "unknown field; known are base, contract, extensions, patches, schematic, version"}},
+			input.Problems{{Field: "spec.talos.zone", Line: 4, Reason: "unknown field; known are base, contract, extensions, kernelArgs, patches, " +
+				"references, schematic, version"}},
 		},
 		{"too large", strings.Repeat("# x\n", MaxDocument/4+1), input.Problems{{Reason: "the document has 1048580 bytes; the limit is 1048576"}}},
 	} {

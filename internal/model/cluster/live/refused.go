@@ -33,7 +33,7 @@ const (
 type RefusedSetting struct {
 	// Component is the name of the program, such as "kube-apiserver".
 	Component string
-	// Kind is "flag", "feature gate", "admission plugin", "controller", "field" or "image".
+	// Kind is "flag", "feature gate", "admission plugin", "controller", "field", "document" or "image".
 	Kind string
 	// Name has hyphens where the component reads underscores as such. That of an image is its minor version.
 	Name string

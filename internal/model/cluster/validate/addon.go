@@ -23,6 +23,9 @@ func checkAddons(s cluster.Spec, p *input.Problems) {
 			continue
 		}
 		Name(p, "spec.addons", i, a.Name, maxRelease, seen)
+		if len(a.Addresses) > 0 {
+			p.Add(field+".addresses", "is only for the preset metallb; remove it")
+		}
 		checkChart(a.Chart, field+".chart", a.Rendered.From != "", p)
 		if why := BadLabel(a.Namespace, 63); why != "" {
 			p.Add(field+".namespace", "%s", why)

@@ -5,6 +5,8 @@ package validate
 import (
 	"cmp"
 	"maps"
+	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -43,7 +45,9 @@ func Cluster(c cluster.Cluster) input.Problems {
 	if s.Kubernetes.Version == "" {
 		p.Add("spec.kubernetes.version", "is required, for example v1.36.3")
 	}
+	checkOIDC(s.Kubernetes.OIDC, &p)
 	checkNetwork(s.Network, s.MaxMachines(), s.Cloud.HasPool(), &p)
+	checkAllPorts(s, &p)
 	checkBase(s, &p)
 	checkEndpoint(s.Endpoint, &p)
 	checkIAM(s.IAM, &p)
@@ -84,21 +88,39 @@ func checkTalos(t cluster.Talos, p *input.Problems) {
 	if t.Version == "" {
 		p.Add("spec.talos.version", "is required, for example v1.13.5")
 	}
-	checkImage("spec.talos", t.Schematic, t.Extensions, p)
+	checkImage("spec.talos", t, p)
 	checkSources("spec.talos.patches", t.Patches, p)
 }
 
-func checkImage(path, schematic string, extensions []string, p *input.Problems) {
-	if schematic != "" {
-		if !hex64.MatchString(schematic) {
+var (
+	// kernelArg has a name, so that the rest of "console=ttyS0,115200" in a list without quotes is none.
+	kernelArg    = regexp.MustCompile(`^-?([A-Za-z_][\w.-]*(=[!-~]*)?|[\w.-]+=[!-~]*)$`)
+	ownKernelArg = regexp.MustCompile(`^-?talos\.(platform|config)\b`)
+)
+
+func checkImage(path string, t cluster.Talos, p *input.Problems) {
+	const decided = "cannot be combined with schematic, which already says what the image contains"
+	if t.Schematic != "" {
+		if !hex64.MatchString(t.Schematic) {
 			p.Add(path+".schematic", "must be an Image Factory id: 64 lower-case hexadecimal digits")
 		}
-		if len(extensions) > 0 {
-			p.Add(path+".extensions", "cannot be combined with schematic, which already says what the image contains")
+		if len(t.Extensions) > 0 {
+			p.Add(path+".extensions", decided)
+		}
+		if len(t.KernelArgs) > 0 {
+			p.Add(path+".kernelArgs", decided)
+		}
+	}
+	for i, arg := range t.KernelArgs {
+		switch field := input.Indexed(path+".kernelArgs", i); {
+		case !kernelArg.MatchString(arg):
+			p.Add(field, "must be one argument without spaces, such as net.ifnames=0; quote one that has a comma")
+		case ownKernelArg.MatchString(arg):
+			p.Add(field, "decides where the node gets its machine config, which comes from Ichor; remove it")
 		}
 	}
 	seen := map[string]int{}
-	for i, e := range extensions {
+	for i, e := range t.Extensions {
 		field := input.Indexed(path+".extensions", i)
 		owner, name, ok := strings.Cut(e, "/")
 		switch first, twice := seen[e]; {
@@ -141,6 +163,9 @@ func checkEndpoint(e cluster.Endpoint, p *input.Problems) {
 		if why := badHost(e.Address); why != "" {
 			p.Add("spec.endpoint.address", "%s", why)
 		}
+	}
+	if _, err := netip.ParseAddr(e.DNSName); err == nil || e.DNSName != "" && badHost(strings.TrimSuffix(e.DNSName, ".")) != "" {
+		p.Add("spec.endpoint.dnsName", "must be a host name without scheme and port, for example api.shop.example.com")
 	}
 }
 

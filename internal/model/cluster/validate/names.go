@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/input"
 )
 
@@ -98,6 +99,8 @@ func IsRegionLabel(key string) bool {
 // reservedLabel says why a spec cannot set a label, "" when it can.
 func reservedLabel(key string) string {
 	switch key {
+	case cluster.GPULabel:
+		return ""
 	case "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch",
 		"beta.kubernetes.io/os", "beta.kubernetes.io/arch":
 		return "is set by the kubelet"

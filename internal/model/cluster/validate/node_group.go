@@ -60,6 +60,9 @@ func checkGroups(s cluster.Spec, p *input.Problems) {
 		} else {
 			Name(p, "spec.nodeGroups", i, g.Name, MaxGroupName, seen)
 		}
+		if s.Talos.Schematic != "" && g.Inherits("schematic") && len(g.KernelArgs) > 0 {
+			p.Add(field+".kernelArgs", "cannot be added to spec.talos.schematic; list the group's extensions beside them, or give it a schematic")
+		}
 		checkNodeGroup(g, field, s.Cloud.HasPool(), p)
 	}
 }
@@ -69,7 +72,30 @@ func checkNodeGroup(g cluster.NodeGroup, field string, onPool bool, p *input.Pro
 	checkLabels(field+".labels", g.Labels, onPool, p)
 	checkTaints(field+".taints", g.Taints, p)
 	checkSources(field+".patches", g.Patches, p)
+	checkDataDisks(field+".dataDisks", g.DataDisks, onPool, p)
 	checkRepair(field+".repair", g.Repair, cluster.RoleWorker, p)
+}
+
+// Limits of data disks. Talos puts "u-" before the name in the label of a partition, and EBS has no larger volumes.
+const maxDataDisks, maxDataDiskName, maxDataDiskGiB = 8, 34, 16 << 10
+
+func checkDataDisks(field string, disks []cluster.DataDisk, onPool bool, p *input.Problems) {
+	switch {
+	case len(disks) > 0 && onPool:
+		p.Add(field, "is for clouds, since the machines of a pool have their disks; remove it, and add this to the group's patches: "+
+			"{inline: '{apiVersion: v1alpha1, "+
+			`kind: UserVolumeConfig, name: data, provisioning: {diskSelector: {match: "!system_disk"}, minSize: 10GiB, grow: true}}'}`)
+		return
+	case len(disks) > maxDataDisks:
+		p.Add(field, "has %d disks; the limit is %d", len(disks), maxDataDisks)
+	}
+	seen := map[string]int{}
+	for i, d := range disks {
+		Name(p, field, i, d.Name, maxDataDiskName, seen)
+		if d.SizeGiB < 1 || d.SizeGiB > maxDataDiskGiB {
+			p.Add(input.Indexed(field, i)+".sizeGiB", "must be a number from 1 to %d", maxDataDiskGiB)
+		}
+	}
 }
 
 // checkScaling checks the settings that also hold for groups whose machine configs Ichor does not
@@ -92,10 +118,10 @@ func checkScaling(g cluster.NodeGroup, field string, p *input.Problems) {
 	if strings.TrimSpace(g.Image) != g.Image {
 		p.Add(field+".image", "has white space around it")
 	}
-	if g.Image != "" && (g.Schematic != "" || len(g.Extensions) > 0) {
-		p.Add(field+".image", "cannot be combined with schematic or extensions; give one of them")
+	if g.Image != "" && len(g.Talos().Contents()) > 0 {
+		p.Add(field+".image", "cannot be combined with schematic, extensions or kernelArgs; give one of them")
 	}
-	checkImage(field, g.Schematic, g.Extensions, p)
+	checkImage(field, g.Talos(), p)
 	checkZones(field, g.Zone, g.Zones, p)
 	checkList(field+".networks", g.Networks, "the cloud's id of a network", p)
 	checkTags(field+".tags", g.Tags, p)

@@ -24,7 +24,7 @@ func checkMachineImage(m cluster.PoolMachine, field string, p *input.Problems) {
 		p.Add(field+".installer", "cannot be given together with schematic, since each names the machine's whole system; remove one")
 		return
 	}
-	checkImage(field, m.Schematic, nil, p)
+	checkImage(field, cluster.Talos{Schematic: m.Schematic}, p)
 	if why := BadInstaller(m.Installer); m.Installer != "" && why != "" {
 		p.Add(field+".installer", "%s", why)
 	}

@@ -25,7 +25,9 @@ type GroupMachine struct {
 type CloudMachine struct {
 	ID, Flavor, Zone, Image string
 	DiskGiB                 int
-	Stopped                 bool
+	// DataGiB is the size of its data disks together. It is known if DiskGiB is.
+	DataGiB int
+	Stopped bool
 	// Detailed says that the cloud shows Spot, AntiAffinity and Networks.
 	Detailed, Spot, AntiAffinity bool
 	Networks                     []string
@@ -96,6 +98,13 @@ var machineChecks = []struct {
 	{plan.CheckDisk, func(g cluster.NodeGroup, m CloudMachine) (bool, string, string) {
 		return m.DiskGiB != 0 && m.DiskGiB != g.DiskGiB, fmt.Sprintf("has a disk of %d GiB instead of %d", m.DiskGiB, g.DiskGiB),
 			fmt.Sprint("diskGiB: ", m.DiskGiB)
+	}},
+	{plan.CheckDisk, func(g cluster.NodeGroup, m CloudMachine) (bool, string, string) {
+		want := 0
+		for _, d := range g.DataDisks {
+			want += d.SizeGiB
+		}
+		return m.DiskGiB != 0 && m.DataGiB != want, fmt.Sprintf("has %d GiB of data disks instead of %d", m.DataGiB, want), ""
 	}},
 	{plan.CheckImage, func(g cluster.NodeGroup, m CloudMachine) (bool, string, string) { // nodes leave the cluster's images by upgrades
 		return m.Image != "" && g.Image != "" && m.Image != g.Image, "has the image " + m.Image + " instead of " + g.Image, ""

@@ -86,10 +86,11 @@ func OtherImages(rec cluster.Record, pool cluster.Pool, nodes map[string]map[str
 // KeptImages returns the nodes that a changed schematic or list of extensions would reboot if their entries had no image. It is empty for
 // other fields.
 func KeptImages(field string, was cluster.Spec, pool cluster.Pool, nodes map[string]map[string]string) (out []string) {
-	isImageOf := func(path string) bool { return field == path+".schematic" || field == path+".extensions" }
+	name := field[strings.LastIndex(field, ".")+1:]
+	isImageOf := func(path string) bool { return cluster.IsImageField(name) && field == path+"."+name }
 	for _, group := range plan.SortedKeys(nodes) {
 		g, _ := plan.GroupNamed(was, group)
-		reached := isImageOf("spec.nodeGroups["+group+"]") || isImageOf("spec.talos") && g.Schematic == "" && len(g.Extensions) == 0
+		reached := isImageOf("spec.nodeGroups["+group+"]") || isImageOf("spec.talos") && g.Inherits(name)
 		for _, m := range pool.Spec.Machines {
 			if _, isNode := nodes[group][m.Name]; reached && isNode && m.HasImage() {
 				out = append(out, m.Name)
@@ -103,7 +104,8 @@ func KeptImages(field string, was cluster.Spec, pool cluster.Pool, nodes map[str
 func UnusedExtensions(spec cluster.Spec, pool cluster.Pool) (out []plan.Refusal) {
 	for _, k := range spec.NodeKinds(cluster.Pool{}) {
 		var names []string
-		extensions, places := spec.TalosOf(k.Group).Extensions, spec.Placements(k.Group)
+		talos, places := spec.TalosOf(k.Group), spec.Placements(k.Group)
+		extensions := slices.Concat(talos.Extensions, talos.KernelArgs)
 		for _, m := range pool.Spec.Machines {
 			if m.HasImage() && m.Serves(places) {
 				names = append(names, m.Name)

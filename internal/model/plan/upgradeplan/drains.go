@@ -58,11 +58,14 @@ func (p UpgradePlan) ReplacedNodes(strategy UpgradeStrategy) (out []RolloutNode)
 	return out
 }
 
-// WithRemovedGroups returns a wanted spec with the recorded groups that it lacks, and with their entries in updates. It is recorded
-// until these groups are deleted.
+// WithRemovedGroups returns a wanted spec with the recorded groups that it lacks, with their references and their entries in updates. It is
+// recorded until these groups are deleted.
 func WithRemovedGroups(recorded, wanted cluster.Spec) cluster.Spec {
 	for _, g := range plan.RemovedGroups(recorded, wanted) {
 		wanted.NodeGroups = append(slices.Clip(wanted.NodeGroups), g)
+		if len(g.Patches) > 0 && len(recorded.Talos.References) > 0 {
+			wanted.Talos.References = plan.SortedSet(slices.Concat(wanted.Talos.References, recorded.Talos.References))
+		}
 		if own, named := recorded.Updates.Of(g.Name); named {
 			updates := *cmp.Or(wanted.Updates, &UpgradeStrategy{})
 			updates.Groups = append(slices.Clip(updates.Groups), own)

@@ -35,13 +35,18 @@ func (s Stage) Installs() bool { return s.Kind == StageTalos || s.Kind == StageK
 
 // WithConfigs returns a spec with all that another one says about machine configs, apart from versions. Groups that the other lacks stay as they are.
 func WithConfigs(spec, of cluster.Spec) cluster.Spec {
+	had := spec.Talos.References
 	spec.Talos.Patches, spec.Network.AdminCIDRs, spec.Cloud.Pool = of.Talos.Patches, of.Network.AdminCIDRs, of.Cloud.Pool
 	spec.ControlPlane.Patches, spec.ControlPlane.Labels, spec.Network.PodMetadata = of.ControlPlane.Patches, of.ControlPlane.Labels, of.Network.PodMetadata
+	spec.Talos.References, spec.Network.Ports = of.Talos.References, of.Network.Ports
+	spec.Kubernetes.OIDC, spec.Endpoint.DNSName = of.Kubernetes.OIDC, of.Endpoint.DNSName
 	spec.IAM, spec.NodeGroups = of.IAM, slices.Clone(spec.NodeGroups)
 	for i := range spec.NodeGroups {
 		g := &spec.NodeGroups[i]
 		if other, ok := plan.GroupNamed(of, g.Name); ok {
-			g.Patches, g.Labels, g.Taints = other.Patches, other.Labels, other.Taints
+			g.Patches, g.Labels, g.Taints, g.Ports = other.Patches, other.Labels, other.Taints, other.Ports
+		} else if len(g.Patches) > 0 && len(had) > 0 { // they keep their references
+			spec.Talos.References = plan.SortedSet(slices.Concat(spec.Talos.References, had))
 		}
 	}
 	return spec

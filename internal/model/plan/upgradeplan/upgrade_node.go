@@ -55,6 +55,8 @@ type UpgradeNode struct {
 	NeedsReboot bool `json:"needsReboot,omitempty"`
 	// KeepsAPI says that a control plane was seen to get from its config to the wanted one without a restart of the API server or etcd.
 	KeepsAPI bool `json:"keepsAPI,omitempty"`
+	// ExtensionSettings says that its config differs from the wanted one in settings that have to match its image.
+	ExtensionSettings bool `json:"extensionSettings,omitempty"`
 	// Cordoned and NodeReady are read from the Node object.
 	Cordoned  bool `json:"cordoned,omitempty"`
 	NodeReady bool `json:"nodeReady,omitempty"`

@@ -115,7 +115,7 @@ func WithGroupSchematics(spec, want cluster.Spec) cluster.Spec {
 	spec.NodeGroups = slices.Clone(spec.NodeGroups)
 	for i, g := range spec.NodeGroups {
 		if w, ok := plan.GroupNamed(want, g.Name); ok {
-			spec.NodeGroups[i].Schematic, spec.NodeGroups[i].Extensions = w.Schematic, w.Extensions
+			spec.NodeGroups[i] = g.WithTalos(w.Talos())
 		}
 	}
 	return spec

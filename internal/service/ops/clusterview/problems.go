@@ -180,7 +180,7 @@ func (s ClusterStatus) lastRun() []report.Problem {
 	case l != nil && l.Failed():
 		return []report.Problem{s.failedRun()}
 	case l != nil && l.Running && p != nil && p.Failure != nil:
-		ending := report.Problem{What: fmt.Sprintf("%s has failed and is ending: %s (%s)", l.Type, p.Failure.Message, p.Failure.Kind)}
+		ending := report.Problem{What: fmt.Sprintf("%s has failed and is ending: %s", l.Type, p.Failure.Kind.After(p.Failure.Message))}
 		if p.Failure.Remedy != "" {
 			ending.Do = "when it has ended, " + api.AdviceAfter(l.Type, s.Cluster.Name, p.Failure.Remedy)
 		}

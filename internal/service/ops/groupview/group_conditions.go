@@ -67,7 +67,7 @@ func failureText(m api.GroupMember) string {
 	if m.Failure == nil {
 		return name + ": " + m.Note
 	}
-	return fmt.Sprintf("%s: %s (%s)", name, m.Failure.Message, m.Failure.Kind)
+	return name + ": " + m.Failure.Kind.After(m.Failure.Message)
 }
 
 // Counts has the number of members of a group by state.
@@ -235,7 +235,7 @@ func MemberRows(s api.GroupStatus) []api.MemberStatus {
 			row.Note = strings.TrimSpace(fmt.Sprintf("%s [created with previous settings: %s]", row.Note, m.CreatedWith))
 		}
 		if m.Failure != nil {
-			row.Note = fmt.Sprintf("%s (%s)", m.Failure.Message, m.Failure.Kind)
+			row.Note = m.Failure.Kind.After(m.Failure.Message)
 		}
 		if m.Replaces > 0 {
 			row.Note = strings.TrimSpace(fmt.Sprintf("%s [replaces %s]", row.Note, phrase.Count(m.Replaces, "failed machine")))

@@ -43,13 +43,10 @@ type RunError struct {
 }
 
 func (e *RunError) Error() string {
-	switch {
-	case e.Canceled:
+	if e.Canceled {
 		return "canceled: " + e.Message
-	case e.Kind == "":
-		return e.Message
 	}
-	return fmt.Sprintf("%s (%s)", e.Message, e.Kind)
+	return e.Kind.After(e.Message)
 }
 
 // RunFailure reads the error of a finished workflow.

@@ -258,6 +258,8 @@ func (is *Instances) guestSpec(i *Instance) guest.Server {
 	for _, vol := range shown.Volumes {
 		if vol.Device == i.RootDevice {
 			s.DiskGiB = vol.SizeGB
+		} else {
+			s.DataGiB = append(s.DataGiB, vol.SizeGB)
 		}
 	}
 	return s
