@@ -96,8 +96,8 @@ kine_tools    := $(TOOLBIN)/weed $(TOOLBIN)/newest/etcdutl $(released_kine)
 
 soak: $(if $(shell grep -ls '^//go:build systems' /dev/null $(addsuffix /*_test.go,$(filter ./testsuite/%,$(PACKAGES)))),$(PROGRAMS) $(AUTOSCALERS) $(released) $(kine_tools))
 
-# with-dex SUITES is Dex if one of the suites signs in. These also need Chromium.
-with-dex = $(if $(filter %browser %e2e/console,$(1)),$(TOOLBIN)/dex)
+# with-dex SUITES is Dex if one of the suites signs in.
+with-dex = $(if $(filter %browser %e2e/console %programs,$(1)),$(TOOLBIN)/dex)
 soak: $(call with-dex,$(PACKAGES))
 
 # The unit tests of this module run where it is compiled anyway, so that make test does not need it.
@@ -110,6 +110,7 @@ systems: $(if $(filter e2e/sqlite install,$(SUITES)),$(TOOLBIN)/weed)
 systems: $(if $(filter kine,$(SUITES)),$(kine_tools))
 systems: $(if $(filter programs,$(SUITES)),$(ETCDS))
 systems: $(call with-dex,$(SUITES))
+systems: $(if $(filter install,$(SUITES)),$(TOOLBIN)/cluster-autoscaler-newwire)
 systems: ## Suites of whole systems: all of the pool, or some as SUITES='e2e/smoke peers'; CLOUD=aws
 	$(if $(filter %kine,$(SUITES)),$(test_ichor_kine))
 	$(call suite,$(call below,$(SUITES)))
@@ -187,7 +188,7 @@ $(BIN)/released/%/ichor-kine:
 	@mv $(@D)/tools/ichor-kine $@
 
 test-presets: export ICHOR_TEST_CHARTS = $(abspath $(CHARTS))
-test-presets: # Apply the presets of addons; CHARTS=folder has the archives of their charts
+test-presets: # Apply the presets of addons, and check their pods, drains and ports on each provider; CHARTS=folder has the archives of their charts
 	$(call suite,./testsuite/e2e/presets)
 
 .PHONY: test-releases
