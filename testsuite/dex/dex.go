@@ -3,7 +3,10 @@ package dex
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"html"
 	"io"
@@ -16,8 +19,10 @@ import (
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
+	"golang.org/x/oauth2"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/selfsigned"
 )
 
 // The only client, and the password of every user.
@@ -50,14 +55,27 @@ type User struct {
 
 // Server is a running Dex. It keeps no session, so each sign-in shows its form, and it asks for no consent.
 type Server struct {
-	// Issuer is its URL, without TLS.
 	Issuer string
+	// CA is its certificate in PEM; empty without TLS.
+	CA []byte
 
+	client  *http.Client
 	process *proc.Process
 }
 
-// Start returns a server that answers. It ends with the test. program is the path of bin/tools/dex.
+// Start returns a server that answers, without TLS. It ends with the test. program is the path of bin/tools/dex.
 func Start(t testing.TB, program, redirectURL string, users ...User) *Server {
+	t.Helper()
+	return start(t, program, redirectURL, false, users)
+}
+
+// StartTLS is Start for Kubernetes, which accepts no other issuer.
+func StartTLS(t testing.TB, program string, users ...User) *Server {
+	t.Helper()
+	return start(t, program, "http://127.0.0.1/", true, users)
+}
+
+func start(t testing.TB, program, redirectURL string, secure bool, users []User) *Server {
 	t.Helper()
 	if _, err := os.Stat(program); err != nil {
 		t.Fatalf("%v; build it with: make bin/tools/dex", err)
@@ -66,9 +84,14 @@ func Start(t testing.TB, program, redirectURL string, users ...User) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, dir := &Server{Issuer: "http://" + address}, t.TempDir()
+	s, dir, web := &Server{Issuer: "http://" + address, client: http.DefaultClient}, t.TempDir(), object{"http": address}
+	if secure {
+		if web, err = s.secure(address, filepath.Join(dir, "tls.pem")); err != nil {
+			t.Fatal(err)
+		}
+	}
 	file := filepath.Join(dir, "config.json")
-	if err := writeConfig(file, address, redirectURL, users); err != nil {
+	if err := writeConfig(file, s.Issuer, web, redirectURL, users); err != nil {
 		t.Fatal(err)
 	}
 	s.process, err = proc.Start(proc.Spec{Path: program, Args: []string{"serve", file}, Env: []string{"GOMAXPROCS=1"}, Log: filepath.Join(dir, "log")})
@@ -92,13 +115,36 @@ func Start(t testing.TB, program, redirectURL string, users ...User) *Server {
 // Stop kills the server. It may be called twice.
 func (s *Server) Stop() { _ = s.process.Kill() }
 
-func writeConfig(file, address, redirectURL string, users []User) error {
+type object = map[string]any
+
+// secure writes a certificate with its key, and returns Dex's settings for it.
+func (s *Server) secure(address, file string) (object, error) {
+	public, withKey, err := selfsigned.New("127.0.0.1")
+	trusted := x509.NewCertPool()
+	trusted.AppendCertsFromPEM(public)
+	s.Issuer, s.CA = "https://"+address, public
+	s.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted}, DisableKeepAlives: true}}
+	return object{"https": address, "tlsCert": file, "tlsKey": file}, errors.Join(err, os.WriteFile(file, withKey, 0o600))
+}
+
+// Token returns the ID token of a user, with email and groups.
+func (s *Server) Token(ctx context.Context, email string) (string, error) {
+	c := oauth2.Config{
+		ClientID: ClientID, ClientSecret: ClientSecret, Endpoint: oauth2.Endpoint{TokenURL: s.Issuer + "/token"}, Scopes: []string{"openid", "email", "groups"},
+	}
+	token, err := c.PasswordCredentialsToken(context.WithValue(ctx, oauth2.HTTPClient, s.client), email, Password)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprint(token.Extra("id_token")), nil
+}
+
+func writeConfig(file, issuer string, web object, redirectURL string, users []User) error {
 	// Dex refuses a lower cost.
 	hash, err := bcrypt.GenerateFromPassword([]byte(Password), bcrypt.DefaultCost)
 	if err != nil {
 		return err
 	}
-	type object = map[string]any
 	var passwords []object
 	for _, u := range users {
 		passwords = append(passwords, object{
@@ -106,10 +152,10 @@ func writeConfig(file, address, redirectURL string, users []User) error {
 		})
 	}
 	config, err := json.Marshal(object{
-		"issuer":           "http://" + address,
-		"web":              object{"http": address},
+		"issuer":           issuer,
+		"web":              web,
 		"storage":          object{"type": "memory"},
-		"oauth2":           object{"skipApprovalScreen": true},
+		"oauth2":           object{"skipApprovalScreen": true, "passwordConnector": "local"},
 		"staticClients":    []object{{"id": ClientID, "name": "Ichor", "secret": ClientSecret, "redirectURIs": []string{redirectURL}}},
 		"enablePasswordDB": true,
 		"staticPasswords":  passwords,
@@ -125,7 +171,7 @@ func (s *Server) hasKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := s.client.Do(req)
 	if err != nil {
 		return err
 	}
@@ -167,5 +213,5 @@ func (s *Server) SignIn(client *http.Client, start, email string) (*http.Respons
 }
 
 func (s *Server) answered(resp *http.Response) bool {
-	return "http://"+resp.Request.URL.Host == s.Issuer
+	return resp.Request.URL.Scheme+"://"+resp.Request.URL.Host == s.Issuer
 }
