@@ -4,8 +4,6 @@ package presets
 
 import (
 	"encoding/json"
-	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,23 +16,20 @@ import (
 )
 
 // TestPresets applies all presets of the chosen cloud to a new cluster, and requires that they say of themselves what has come of it.
-// The charts are archives in the folder that ICHOR_TEST_CHARTS names, since tests reach no repository. ICHOR_TEST_PRESETS names some
-// presets, separated by commas, instead of all.
+// It needs the pinned version of each chart.
 func TestPresets(t *testing.T) {
 	t.Parallel()
-	folder := os.Getenv("ICHOR_TEST_CHARTS")
-	if folder == "" {
-		t.Fatal("ICHOR_TEST_CHARTS names no folder with the archives of the charts; run: make test-presets CHARTS=folder")
-	}
+	folder := chartFolder(t)
 	s := e2e.Start(t, e2e.Options{Settings: map[string]string{"ICHOR_JOINED_DEADLINE": "2m"}})
 	spec := s.Spec("presets")
 	spec.Spec.NodeGroups[0].Count = new(3)
-	all, only := preset.All(), strings.FieldsFunc(os.Getenv("ICHOR_TEST_PRESETS"), func(r rune) bool { return r == ',' })
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if p := all[name]; (len(p.Clouds) == 0 || slices.Contains(p.Clouds, s.Provider.Name)) && (len(only) == 0 || slices.Contains(only, name)) {
-			file := filepath.Join(folder, p.Addon.Chart.Name+"-"+p.Addon.Chart.Version+".tgz")
-			spec.Spec.Addons = append(spec.Spec.Addons, cluster.Addon{Preset: name, Chart: cluster.Chart{File: file}})
+	all := preset.All()
+	for _, name := range chosen(s.Provider.Name) {
+		addon := cluster.Addon{Preset: name}
+		if c := all[name].Addon.Chart; !preset.IsBuiltIn(c) {
+			addon.Chart.File = filepath.Join(folder, c.Name+"-"+c.Version+".tgz")
 		}
+		spec.Spec.Addons = append(spec.Spec.Addons, addon)
 	}
 	file := s.Write(spec)
 	var rendered []struct {
