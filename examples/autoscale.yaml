@@ -9,19 +9,15 @@ spec:
   cloud:
     provider: cloudscale
     zone: lpg1
-    credentials: env:CLOUDSCALE_API_TOKEN # resolved by the worker
   talos:
-    version: v1.13.5
+    version: v1.14.1
   kubernetes:
     version: v1.36.3
   network:
-    cidr: 10.200.0.0/24
     # The demo's machines live on loopback; a real cluster names the networks of
     # its operators and workers.
     adminCIDRs:
       - 127.0.0.0/8
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 1
     flavor: flex-4-2
@@ -33,14 +29,3 @@ spec:
       max: 6
       labels:
         example.com/workload: pause
-  # Talos brings its default CNI (flannel); the cloud controller manager
-  # initialises the nodes.
-  manifests:
-    - name: cloudscale-ccm
-      file: manifests/cloudscale-ccm.yaml
-  secrets:
-    - namespace: kube-system
-      name: cloudscale
-      key: access-token
-      from: env:CLOUDSCALE_API_TOKEN
-  onFailure: rollback

@@ -10,21 +10,17 @@ spec:
   cloud:
     provider: cloudscale
     zone: lpg1
-    credentials: env:CLOUDSCALE_API_TOKEN # resolved by the worker
   talos:
-    version: v1.13.5
+    version: v1.14.0
     extensions:
       - siderolabs/intel-ucode
   kubernetes:
     version: v1.36.3
   network:
-    cidr: 10.200.0.0/24
     # Who may reach the machine API and the Kubernetes API. The demo's machines
     # live on loopback; a real cluster names the operators' and workers' networks.
     adminCIDRs:
       - 127.0.0.0/8
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 3
     flavor: flex-4-2
@@ -45,14 +41,3 @@ spec:
       taints:
         - key: example.com/batch
           effect: NoSchedule
-  # Talos brings its default CNI (flannel); the cloud controller manager
-  # initialises the nodes.
-  manifests:
-    - name: cloudscale-ccm
-      file: manifests/cloudscale-ccm.yaml
-  secrets:
-    - namespace: kube-system
-      name: cloudscale
-      key: access-token
-      from: env:CLOUDSCALE_API_TOKEN
-  onFailure: rollback

@@ -13,10 +13,8 @@ spec:
   cloud:
     provider: cloudscale
     zone: rma1
-    # An API token with write access, in the environment of the worker.
-    credentials: env:CLOUDSCALE_API_TOKEN
   talos:
-    version: v1.13.5
+    version: v1.14.1
     extensions:
       - siderolabs/qemu-guest-agent
     patches:
@@ -30,8 +28,6 @@ spec:
     cidr: 10.200.0.0/22
     adminCIDRs:
       - 192.0.2.0/24 # the office and the worker; replace it
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 3
     flavor: plus-8-2
@@ -51,13 +47,5 @@ spec:
       taints:
         - key: example.com/spot-checks
           effect: NoSchedule
-  manifests:
-    - name: cloudscale-ccm
-      file: manifests/cloudscale-ccm.yaml
-  secrets:
-    - namespace: kube-system
-      name: cloudscale
-      key: access-token
-      from: env:CLOUDSCALE_API_TOKEN
   # Leave a failed attempt for inspection; `ichor delete production` removes it.
   onFailure: keep

@@ -13,17 +13,13 @@ spec:
   cloud:
     provider: cloudscale
     zone: rma1
-    credentials: env:CLOUDSCALE_API_TOKEN # in the worker's environment
   talos:
-    version: v1.13.5
+    version: v1.14.1
   kubernetes:
     version: v1.36.3
   network:
-    cidr: 10.200.0.0/24
     adminCIDRs:
       - 192.0.2.0/24 # the office and the worker; replace it
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 3
     flavor: plus-8-2
@@ -34,9 +30,6 @@ spec:
       min: 2
       max: 10
       diskGiB: 100
-  manifests:
-    - name: cloudscale-ccm
-      file: manifests/cloudscale-ccm.yaml
   # `ichor addons list` shows all presets. docs/guides/addons.md adds charts of your own.
   addons:
     - preset: cilium
@@ -48,16 +41,10 @@ spec:
     - preset: metrics-server
     - preset: snapshot-controller
     - preset: csi-cloudscale
-    # Kinds of the Gateway API, and the controller that serves them. Before you delete the cluster, remove traefik and
-    # apply: its load balancer is not Ichor's.
+    # Kinds of the Gateway API, and the controller that serves them.
     - preset: gateway-api
     - preset: traefik
     - preset: cert-manager
       values:
         - inline: |
             config: {enableGatewayAPI: true}
-  secrets:
-    - namespace: kube-system
-      name: cloudscale
-      key: access-token
-      from: env:CLOUDSCALE_API_TOKEN

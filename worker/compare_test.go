@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -86,7 +87,8 @@ func exampleOf(t *testing.T, name string, edits ...string) compare.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Metadata.Name = "cluster"
+	k, _ := catalog.Named(c.Spec.Cloud.Provider)
+	c.Metadata.Name, c.Spec = "cluster", c.Spec.WithDefaults(k.Defaults.Credentials, k.Defaults.CIDR)
 	f := compare.File{Name: name, Cluster: c, Bodies: map[string][]byte{}}
 	for _, s := range c.Sources() {
 		body := []byte(s.Source.Inline)

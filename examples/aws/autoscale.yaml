@@ -9,19 +9,15 @@ spec:
   cloud:
     provider: aws
     zone: eu-central-1a
-    credentials: "chain:" # the SDK's own, in the worker's surroundings
   talos:
-    version: v1.13.5
+    version: v1.14.1
   kubernetes:
     version: v1.36.3
   network:
-    cidr: 10.200.0.0/16
     # Who may reach the machine API and the Kubernetes API. The demo's machines
     # live on loopback; a real cluster names the operators' and workers' networks.
     adminCIDRs:
       - 127.0.0.0/8
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 1
     flavor: m6i.large
@@ -36,7 +32,3 @@ spec:
       max: 6
       labels:
         example.com/workload: pause
-  manifests:
-    - name: aws-ccm
-      file: ../manifests/aws-ccm.yaml
-  onFailure: rollback

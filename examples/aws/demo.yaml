@@ -10,22 +10,18 @@ spec:
   cloud:
     provider: aws
     zone: eu-central-1a
-    credentials: "chain:" # the SDK's own, in the worker's surroundings
   talos:
-    version: v1.13.5
+    version: v1.14.1
     # What the image has that Talos publishes on AWS; any other set is imported first.
     extensions:
       - siderolabs/ecr-credential-provider
   kubernetes:
     version: v1.36.3
   network:
-    cidr: 10.200.0.0/16
     # Who may reach the machine API and the Kubernetes API. The demo's machines
     # live on loopback; a real cluster names the operators' and workers' networks.
     adminCIDRs:
       - 127.0.0.0/8
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 3
     flavor: m6i.large
@@ -58,7 +54,3 @@ spec:
       taints:
         - key: nvidia.com/gpu
           effect: NoSchedule
-  manifests:
-    - name: aws-ccm
-      file: ../manifests/aws-ccm.yaml
-  onFailure: rollback

@@ -10,7 +10,7 @@ spec:
     provider: aws
     zone: eu-central-1a
   talos:
-    version: v1.13.5
+    version: v1.14.1
     extensions:
       - siderolabs/ecr-credential-provider
   kubernetes:

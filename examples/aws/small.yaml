@@ -10,7 +10,7 @@ spec:
     provider: aws # the worker finds credentials as the AWS CLI does
     zone: eu-central-1a # the region is the zone without its letter
   talos:
-    version: v1.13.5
+    version: v1.14.1
     # With this extension and no other, machines start from the image that Talos
     # publishes; any other set is imported first, which takes some minutes.
     extensions:

@@ -8,7 +8,6 @@ spec:
   cloud:
     provider: aws
     zone: eu-central-1a
-    credentials: "chain:" # the SDK's own, in the worker's surroundings
   talos:
     version: v1.13.9
     extensions:
@@ -16,13 +15,10 @@ spec:
   kubernetes:
     version: v1.35.2
   network:
-    cidr: 10.200.0.0/16
     # The demo's machines live on loopback; a real cluster names the networks of
     # its operators and workers.
     adminCIDRs:
       - 127.0.0.0/8
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 3
     flavor: m6i.large
@@ -37,7 +33,3 @@ spec:
       count: 3
       labels:
         example.com/workload: pause
-  manifests:
-    - name: aws-ccm
-      file: ../manifests/aws-ccm.yaml
-  onFailure: rollback

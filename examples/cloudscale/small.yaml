@@ -10,7 +10,7 @@ spec:
     provider: cloudscale # the worker reads the API token from CLOUDSCALE_API_TOKEN
     zone: rma1
   talos:
-    version: v1.13.5
+    version: v1.14.1
   kubernetes:
     version: v1.36.3
   network:

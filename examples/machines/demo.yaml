@@ -11,7 +11,7 @@ spec:
     pool:
       file: pool.yaml
   talos:
-    version: v1.13.5
+    version: v1.14.1
   kubernetes:
     version: v1.36.3
   network:

@@ -11,7 +11,7 @@ spec:
     provider: openstack
     zone: nova
   talos:
-    version: v1.13.5
+    version: v1.14.1
   kubernetes:
     version: v1.36.3
   network:
@@ -19,8 +19,6 @@ spec:
     # are on loopback; a real cluster names the operators' and workers' networks.
     adminCIDRs:
       - 127.0.0.1/32
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 3
     flavor: small
@@ -42,4 +40,3 @@ spec:
       taints:
         - key: example.com/batch
           effect: NoSchedule
-  onFailure: rollback

@@ -10,7 +10,7 @@ spec:
     provider: openstack # the worker reads ~/.config/openstack/clouds.yaml, or its OS_ variables
     zone: nova # see: openstack availability zone list --compute
   talos:
-    version: v1.13.5
+    version: v1.14.1
   kubernetes:
     version: v1.36.3
   network:

@@ -9,7 +9,6 @@ spec:
   cloud:
     provider: aws
     zone: eu-central-1a
-    credentials: "chain:" # the SDK's own, in the worker's surroundings
   talos:
     version: v1.13.5
     extensions:
@@ -25,8 +24,6 @@ spec:
     cidr: 10.200.0.0/16
     adminCIDRs:
       - 192.0.2.0/24 # the office and the worker; replace it
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 3
     flavor: m6i.large
@@ -64,14 +61,4 @@ spec:
       taints:
         - key: nvidia.com/gpu
           effect: NoSchedule
-      patches:
-        - inline: |
-            machine:
-              kernel:
-                modules:
-                  - name: nvidia
-                  - name: nvidia_uvm
-  manifests:
-    - name: ccm
-      file: ../manifests/aws-ccm.yaml
   onFailure: keep

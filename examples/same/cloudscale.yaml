@@ -11,8 +11,6 @@ spec:
   cloud:
     provider: cloudscale
     zone: rma1
-    # An API token with write access, in the environment of the worker.
-    credentials: env:CLOUDSCALE_API_TOKEN
   talos:
     version: v1.13.5
     extensions:
@@ -28,8 +26,6 @@ spec:
     cidr: 10.200.0.0/16
     adminCIDRs:
       - 192.0.2.0/24 # the office and the worker; replace it
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 3
     flavor: plus-8-2
@@ -63,19 +59,4 @@ spec:
       taints:
         - key: nvidia.com/gpu
           effect: NoSchedule
-      patches:
-        - inline: |
-            machine:
-              kernel:
-                modules:
-                  - name: nvidia
-                  - name: nvidia_uvm
-  manifests:
-    - name: ccm
-      file: ../manifests/cloudscale-ccm.yaml
-  secrets:
-    - namespace: kube-system
-      name: cloudscale
-      key: access-token
-      from: env:CLOUDSCALE_API_TOKEN
   onFailure: keep

@@ -59,11 +59,4 @@ spec:
       taints:
         - key: nvidia.com/gpu
           effect: NoSchedule
-      patches:
-        - inline: |
-            machine:
-              kernel:
-                modules:
-                  - name: nvidia
-                  - name: nvidia_uvm
   onFailure: keep

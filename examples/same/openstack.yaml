@@ -9,7 +9,6 @@ spec:
     provider: openstack
     region: RegionOne
     zone: nova
-    credentials: "chain:" # the worker's clouds.yaml, or its OS_ variables
   talos:
     version: v1.13.5
     extensions:
@@ -27,8 +26,6 @@ spec:
     nameServers: [1.1.1.1, 8.8.8.8]
     adminCIDRs:
       - 192.0.2.0/24 # the office and the worker; replace it
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 3
     flavor: SCS-2V-8
@@ -62,11 +59,4 @@ spec:
       taints:
         - key: nvidia.com/gpu
           effect: NoSchedule
-      patches:
-        - inline: |
-            machine:
-              kernel:
-                modules:
-                  - name: nvidia
-                  - name: nvidia_uvm
   onFailure: keep

@@ -9,7 +9,6 @@ spec:
   cloud:
     provider: cloudscale
     zone: lpg1
-    credentials: env:CLOUDSCALE_API_TOKEN # resolved by the worker
   talos:
     version: v1.13.9
     extensions:
@@ -17,13 +16,10 @@ spec:
   kubernetes:
     version: v1.35.2
   network:
-    cidr: 10.200.0.0/24
     # The demo's machines live on loopback; a real cluster names the networks of
     # its operators and workers.
     adminCIDRs:
       - 127.0.0.0/8
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 3
     flavor: flex-4-2
@@ -36,14 +32,3 @@ spec:
       count: 3
       labels:
         example.com/workload: pause
-  # Talos brings its default CNI (flannel); the cloud controller manager
-  # initialises the nodes.
-  manifests:
-    - name: cloudscale-ccm
-      file: ../manifests/cloudscale-ccm.yaml
-  secrets:
-    - namespace: kube-system
-      name: cloudscale
-      key: access-token
-      from: env:CLOUDSCALE_API_TOKEN
-  onFailure: rollback

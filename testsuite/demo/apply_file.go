@@ -49,8 +49,7 @@ func (d demo) firstFile(path string) error {
 		return err
 	}
 	_, text, _ := strings.Cut(string(body), "apiVersion:") // the comment before it is about another demonstration
-	text = strings.ReplaceAll("apiVersion:"+text, "../manifests/", filepath.Join(d.root, "examples", "manifests")+"/")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte("apiVersion:"+text), 0o600); err != nil {
 		return err
 	}
 	_, err = edit{texts: []string{"- 127.0.0.0/8", "- 127.0.0.1/32\n      - " + office + "/32", "replicas: 3", "replicas: 1"}}.save(path)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 )
@@ -28,6 +29,7 @@ func Example(root, example, name string) (cluster.Cluster, error) {
 		return c, fmt.Errorf("examples/%s: %w", example, err)
 	}
 	c.Metadata.Name = name
+	spellOut(&c.Spec, root)
 	c.Spec.Cloud.ShareCredentials = c.Spec.Cloud.Provider == "cloudscale" // the clusters of a stack have one token
 	for _, s := range c.Sources() {
 		if s.Source.File != "" && !filepath.IsAbs(s.Source.File) {
@@ -35,6 +37,30 @@ func Example(root, example, name string) (cluster.Cluster, error) {
 		}
 	}
 	return c, nil
+}
+
+// olderTalos has a next minor version to upgrade to.
+const olderTalos = "v1.13.5"
+
+// spellOut gives tests something to change: the fields that an example leaves to their defaults, a cloud controller manager of its own, and a Talos
+// that is not the newest.
+func spellOut(s *cluster.Spec, root string) {
+	if cluster.MinorOf(s.Talos.Version) != cluster.MinorOf(olderTalos) {
+		s.Talos.Version = olderTalos
+	}
+	name := s.Cloud.Provider + "-ccm"
+	file := filepath.Join(root, "examples", "manifests", name+".yaml")
+	if _, err := os.Stat(file); err != nil || len(s.Manifests) > 0 {
+		return
+	}
+	k, _ := catalog.Named(s.Cloud.Provider)
+	if *s = s.WithDefaults(k.Defaults.Credentials, k.Defaults.CIDR); s.Endpoint == (cluster.Endpoint{}) {
+		s.Endpoint.LoadBalancer = &cluster.LoadBalancer{}
+	}
+	s.Manifests = []cluster.Manifest{{Name: name, Source: cluster.Source{File: file}}}
+	if s.Cloud.Provider == "cloudscale" {
+		s.Secrets = []cluster.KubeSecret{{Namespace: "kube-system", Name: "cloudscale", Key: "access-token", From: s.Cloud.Credentials}}
+	}
 }
 
 // Small reduces a spec to one control plane and one group with one worker.
