@@ -89,6 +89,9 @@ func exampleOf(t *testing.T, name string, edits ...string) compare.File {
 	}
 	k, _ := catalog.Named(c.Spec.Cloud.Provider)
 	c.Metadata.Name, c.Spec = "cluster", c.Spec.WithDefaults(k.Defaults.Credentials, k.Defaults.CIDR)
+	if len(c.Spec.Manifests) == 0 {
+		c.Spec.Manifests = []cluster.Manifest{{Name: "ccm", Source: cluster.Source{Inline: string(k.Defaults.Controller.For("v1.36"))}}}
+	}
 	f := compare.File{Name: name, Cluster: c, Bodies: map[string][]byte{}}
 	for _, s := range c.Sources() {
 		body := []byte(s.Source.Inline)
