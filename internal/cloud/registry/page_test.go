@@ -37,20 +37,14 @@ type column struct {
 	caps       cloud.Capabilities
 	provider   cloud.Provider
 	zone       string // of the examples
-	controller string // image of the examples' cloud controller manager
+	controller string // image of the built-in cloud controller manager
 	requests   *counter
 }
 
-// spec is the spec of an example, and its folder.
-type spec struct {
-	cluster.Spec
-	dir string
-}
-
 // examples returns one spec of the examples for each cloud.
-func examples(t *testing.T) map[string]spec {
+func examples(t *testing.T) map[string]cluster.Spec {
 	t.Helper()
-	out := map[string]spec{}
+	out := map[string]cluster.Spec{}
 	err := filepath.WalkDir(root+"/examples", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || d.Name() != "demo.yaml" {
 			return err
@@ -61,7 +55,7 @@ func examples(t *testing.T) map[string]spec {
 		}
 		c, _, err := decode.Cluster(data)
 		if _, ok := out[c.Spec.Cloud.Provider]; err == nil && !ok {
-			out[c.Spec.Cloud.Provider] = spec{c.Spec, filepath.Dir(path)}
+			out[c.Spec.Cloud.Provider] = c.Spec
 		}
 		return err
 	})
@@ -93,7 +87,7 @@ func columns(t *testing.T) []column {
 			t.Fatalf("no demo.yaml among the examples is for %s", k.Name)
 		}
 		c := column{limits: k, zone: s.Cloud.Zone, requests: requests}
-		s.Spec = s.WithDefaults(k.Defaults.Credentials, k.Defaults.CIDR)
+		s = s.WithDefaults(k.Defaults.Credentials, k.Defaults.CIDR)
 		var err error
 		if c.provider, _, err = accounts.Open(t.Context(), s.Cloud); err != nil {
 			t.Fatal(err)
@@ -104,15 +98,6 @@ func columns(t *testing.T) []column {
 		}
 		if found := controllerImage.FindSubmatch(k.Defaults.Controller.For(cluster.MinorOf(s.Kubernetes.Version))); found != nil {
 			c.controller = string(found[1])
-		}
-		for _, m := range s.Manifests {
-			text, err := os.ReadFile(filepath.Join(s.dir, m.File))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if found := controllerImage.FindSubmatch(text); found != nil {
-				c.controller = string(found[1])
-			}
 		}
 		out = append(out, c)
 	}
@@ -230,7 +215,7 @@ func TestPageIsGenerated(t *testing.T) {
 func TestPageLeavesNothingOut(t *testing.T) {
 	about := map[string]bool{"Name": true, "Specifics": true, "Fields": true} // headings and the last table
 	about["Pool"], about["StartTimeout"] = true, true                         // of pools only
-	for _, field := range []string{"Title", "Capabilities", "Defaults", "Environment", "AMD64", "ImageSchematic", "Issuer"} {
+	for _, field := range []string{"Title", "Capabilities", "Defaults", "Environment", "AMD64", "ImageSchematic", "Issuer", "NVIDIA"} {
 		about[field] = true // the guides and spec.md have what users need
 	}
 	for _, s := range slices.Concat(sections, internals) {

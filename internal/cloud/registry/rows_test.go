@@ -80,6 +80,12 @@ var sections = []section{{"In the spec", []row{
 		}
 		return fmt.Sprintf("%d, one per zone, each with %d reserved addresses", 1<<c.limits.ZoneBits, c.limits.ZoneTaken)
 	}},
+	{"OneDisk", "`dataDisks`", "", func(_ *testing.T, c column) string {
+		if c.limits.OneDisk {
+			return "partitions of a larger root volume"
+		}
+		return "volumes"
+	}},
 	{"MinDiskGiB AMD64DiskGiB", "`diskGiB`, at least", "", func(_ *testing.T, c column) string {
 		if c.limits.AMD64DiskGiB == 0 {
 			return gib(c.limits.MinDiskGiB)
@@ -220,7 +226,7 @@ var internals = []section{{"Behaviour", []row{
 			return "its name"
 		},
 	},
-	{"", "Cloud controller image in the examples", "", func(_ *testing.T, c column) string { return "`" + cmp.Or(c.controller, "none") + "`" }},
+	{"", "Built-in cloud controller image", "", func(_ *testing.T, c column) string { return "`" + cmp.Or(c.controller, "none") + "`" }},
 	{
 		"Controllers", "Images of the vendor's controllers", "`ichor compare` searches manifests for these substrings",
 		func(_ *testing.T, c column) string { return words(c.limits.Specifics.Controllers) },
