@@ -82,7 +82,7 @@ func typoSamples(t *testing.T) map[string]typoSample {
 	}
 	for _, folder := range []string{"../../examples", "../../internal/model/preset"} {
 		if err := fs.WalkDir(os.DirFS(folder), ".", func(name string, _ fs.DirEntry, err error) error {
-			if err != nil || filepath.Ext(name) != ".yaml" {
+			if err != nil || filepath.Ext(name) != ".yaml" || strings.HasPrefix(name, "charts/") { // Helm reads those
 				return err
 			}
 			data, err := os.ReadFile(filepath.Join(folder, name))

@@ -62,7 +62,7 @@ func TestUnhealthyClusterIsFixed(t *testing.T) {
 // A gate may need more than the nodes of one stage, so no rollout waits for it before the last.
 func TestRevertOfTwoStages(t *testing.T) {
 	on(t, 1, 0, func(o *operator) {
-		o.spec.Talos.Extensions, o.spec.Talos.Patches = []string{"siderolabs/zfs"}, patches(sysctl)
+		o.spec.Talos.Extensions, o.spec.Talos.Patches = []string{"siderolabs/intel-ucode"}, patches(sysctl)
 		o.once("ApplyMachineConfig", before(func() { o.hook("WaitGates", givesUp(fault.NotYet, "gate shop")) }))
 		o.apply(api.ApplyInput{})
 		o.blocked("gate shop")
