@@ -80,7 +80,7 @@ spec:
       flavor: large
       min: 1
       max: 1
-      extensions: [siderolabs/zfs]
+      extensions: [siderolabs/intel-ucode]
       patches:
         - inline: |
             apiVersion: v1alpha1

@@ -139,8 +139,8 @@ func (u *upgrades) installerFails() {
 		texts  []string
 		faults map[string]any
 	}{
-		{[]string{"exit code 4 (environment)", "Unsafe"}, map[string]any{"installExitCode": 7}},
-		{[]string{"exit code 7 (installation)", "Unsafe"}, map[string]any{"imagePullFails": true}},
+		{[]string{"exit code 4 (environment)"}, map[string]any{"installExitCode": 7}},
+		{[]string{"exit code 7 (installation)"}, map[string]any{"imagePullFails": true}},
 	} {
 		st := u.UntilBlocked(upgraded, append(next.texts, u.workers[0])...)
 		if got := stateOf(st, u.workers[1]); got != upgradeplan.RolloutPending {
