@@ -27,24 +27,6 @@ var versions = []struct{ contract, talos, kubernetes string }{
 	{"v1.14", "v1.14.1", "v1.37.0"},
 }
 
-// spelledOut has, as pairs of texts, what the examples leave to defaults, which this package does not fill in.
-var spelledOut = map[string][]string{
-	"cloudscale": {
-		"  talos:\n", "    credentials: env:CLOUDSCALE_API_TOKEN\n  talos:\n", "  controlPlane:\n", balancer, "  onFailure",
-		"  manifests:\n    - name: ccm\n      file: ../manifests/cloudscale-ccm.yaml\n" +
-			"  secrets: [{namespace: kube-system, name: cloudscale, key: access-token, from: env:CLOUDSCALE_API_TOKEN}]\n  onFailure",
-	},
-	"aws": {
-		"  talos:\n", chain, "  controlPlane:\n", balancer, "  onFailure", "  manifests:\n    - name: ccm\n      file: ../manifests/aws-ccm.yaml\n  onFailure",
-	},
-	"openstack": {"  talos:\n", chain, "  controlPlane:\n", balancer},
-}
-
-const (
-	chain    = "    credentials: \"chain:\"\n  talos:\n"
-	balancer = "  endpoint:\n    loadBalancer: {}\n  controlPlane:\n"
-)
-
 // load reads one of examples/same with texts of it replaced.
 func load(t *testing.T, name string, edits ...string) File {
 	t.Helper()
